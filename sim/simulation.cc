@@ -215,9 +215,10 @@ void Simulation::AwaitNormalLatency() {
   do {
     if (HasFailed()) return;
     if (world_.Now() > limit) {
-      return Violate("a call still took " + std::to_string(ToMilliseconds(registers_.longest())) +
+      return Violate("a call still took " +
+                     std::to_string(ToMilliseconds(outcome_.slowest_normal)) +
                      " ms although all faults are over; normal is at most " +
-                     std::to_string(ToMilliseconds(normal)) + " ms");
+                     std::to_string(ToMilliseconds(normal)) + " ms" + monitor_.Describe());
     }
     registers_.ResetLongest();
     world_.RunFor(Seconds(2));

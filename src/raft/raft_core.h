@@ -200,8 +200,7 @@ class Raft::Core {
   void TickLeader();
   void CheckQuorum();
   Progress* FindPeer(PeerId id);
-  // Why this peer takes no proposals now.
-  std::optional<ProposeError> Obstacle() const;
+  std::optional<ProposeError> Obstacle() const;  // Why this peer takes no proposals now.
   void BroadcastAppend();
   void SendAppends(PeerId to, Progress& peer);
   // One from peer.next() on, empty if there is nothing more. False if none could be read.
@@ -215,6 +214,7 @@ class Raft::Core {
   // Options::announce_commit: says so to whom it may help, and who can be sent to.
   void AnnounceCommit(PeerId to, Progress& peer);
   Index AgreementWith(LogId hint) const;
+  void BeatByClock(bool quiet);
   void BroadcastHeartbeat(bool quiet = false);
   Progress::Window window() const {
     return {options_.max_inflight_messages, options_.max_inflight_bytes};
@@ -267,7 +267,7 @@ class Raft::Core {
   bool transfer_ordered_ : 1 = false;  // In this term: no lease any more, see raft_transfer.cc.
   int ticks_ = 0;    // Since the election timer was reset; on a leader since the last quorum check.
   int timeout_ = 0;  // Of the election timer, drawn anew at each reset.
-  int heartbeat_ticks_ = 0;           // A leader's, since the last round.
+  int heartbeat_ticks_ = 0;           // A leader's, since the clock's last round.
   int transfer_ticks_ = 0;            // Since transferee_ was set.
   int idle_ticks_ = 0;                // A leader's, with nothing to do.
   int leaderless_ticks_ = 0;          // Since the last word of a leader.

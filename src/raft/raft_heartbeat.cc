@@ -15,8 +15,7 @@ void Raft::Core::TickLeader() {
   if (role_ != Role::kLeader) return;
   NoteIdleTick();
   if (++heartbeat_ticks_ >= options_.heartbeat_ticks) {
-    clock_round_ = rounds_.sent().Next();
-    BroadcastHeartbeat(ProposesQuiet());
+    BeatByClock(ProposesQuiet());
     if (quiet_) return;
   }
   TickTransfer();
@@ -54,8 +53,14 @@ Effects Raft::Core::Beat(Instant now) {
   });
 }
 
-void Raft::Core::BroadcastHeartbeat(bool quiet) {
+// Rounds of reads do not put this off: only the answer to this one repeats a lost append.
+void Raft::Core::BeatByClock(bool quiet) {
   heartbeat_ticks_ = 0;
+  clock_round_ = rounds_.sent().Next();
+  BroadcastHeartbeat(quiet);
+}
+
+void Raft::Core::BroadcastHeartbeat(bool quiet) {
   const Round round = rounds_.Start(now_);
   quiet_round_ = quiet ? round : Round();
   out_->messages.reserve(out_->messages.size() + peers_.size());

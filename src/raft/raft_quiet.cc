@@ -129,8 +129,7 @@ void Raft::Core::WakeUp(bool leader_is_dead) {
   idle_ticks_ = 0;
   if (role_ == Role::kLeader) {
     ticks_ = 0;  // Nobody has had to answer meanwhile.
-    clock_round_ = rounds_.sent().Next();
-    return BroadcastHeartbeat();
+    return BeatByClock(/*quiet=*/false);
   }
   ResetElectionTimer();
   leaderless_ticks_ = 0;

@@ -36,6 +36,23 @@ TEST(RaftRead, ConfirmedByAQuorum) {
   EXPECT_EQ(Index(1), cluster.reads(1)[0].index);
 }
 
+TEST(RaftRead, SteadyReadsDoNotKeepALostAppendFromBeingRepeated) {
+  Options options = WithoutLease();
+  options.heartbeat_ticks = 2;
+  TestCluster cluster({.options = options});
+  cluster.Elect(1);
+  cluster.CutLink(1, 3);
+  ASSERT_TRUE(cluster.Propose(1, "lost on its way to 3"));
+  cluster.Settle();
+  cluster.Heal();
+  ASSERT_NE(cluster.Log(1), cluster.Log(3));
+  for (int tick = 0; tick < 2 * options.heartbeat_ticks; ++tick) {
+    cluster.ReadIndex(1);
+    cluster.TickAll();
+  }
+  EXPECT_EQ(cluster.Log(1), cluster.Log(3));
+}
+
 TEST(RaftRead, SoleVoterAnswersAtOnce) {
   TestCluster cluster({.voters = 1, .options = WithoutLease()});
   cluster.TickAll(1);
