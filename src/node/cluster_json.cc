@@ -154,6 +154,7 @@ class Description {
     json["free_bytes"] = store.news.free_mib * kMib;
     json["requests_per_second"] = store.news.load.requests_per_second;
     json["write_p99_seconds"] = MicrosToSeconds(store.news.load.write_p99_us);
+    json["read_p99_seconds"] = MicrosToSeconds(store.news.load.read_p99_us);
     json["stuck_regions"] = stuck_[i].regions;
     json["stuck"] = stuck_[i].why;
     return json;
@@ -252,10 +253,12 @@ std::string ClusterJson(const placement::Placement& placement, const DrawnCluste
   Json json = Description(placement, drawn, dead_after).Build();
   json["history"] = {{"seconds_apart", ToSeconds(LoadWatch::kEvery)},
                      {"requests_per_second", Json::array()},
-                     {"write_p99_seconds", Json::array()}};
+                     {"write_p99_seconds", Json::array()},
+                     {"read_p99_seconds", Json::array()}};
   for (const placement::NodeLoad& load : history) {
     json["history"]["requests_per_second"].push_back(load.requests_per_second);
     json["history"]["write_p99_seconds"].push_back(MicrosToSeconds(load.write_p99_us));
+    json["history"]["read_p99_seconds"].push_back(MicrosToSeconds(load.read_p99_us));
   }
   return json.dump();
 }

@@ -10,9 +10,18 @@ namespace {
 constexpr std::size_t kRemembered = Seconds(3600) / LoadWatch::kEvery;
 constexpr std::uint64_t kNanosOfMicro = 1000;
 
+// Of what was observed since `*seen`, which moves on to now.
+std::uint64_t TakeP99Micros(const Histogram& times, Histogram::Snapshot* seen) {
+  const Histogram::Snapshot before = std::exchange(*seen, times.Read());
+  return P99Between(before, *seen, times.buckets()) / kNanosOfMicro;
+}
+
 }  // namespace
 
-LoadWatch::LoadWatch(Parts parts) : parts_(std::move(parts)), writes_(parts_.write_time.Read()) {}
+LoadWatch::LoadWatch(Parts parts)
+    : parts_(std::move(parts)),
+      writes_(parts_.write_time.Read()),
+      reads_(parts_.read_time.Read()) {}
 
 void LoadWatch::Start() {
   parts_.executor.PostAfter(kEvery, [this] { Look(); });
@@ -21,12 +30,11 @@ void LoadWatch::Start() {
 void LoadWatch::Look() {
   Start();
   const std::uint64_t requests = parts_.requests_so_far();
-  Histogram::Snapshot writes = parts_.write_time.Read();
   constexpr auto kSeconds = static_cast<std::uint64_t>(kEvery / Seconds(1));
   parts_.placement.SetLoad(
       {.requests_per_second = (requests - std::exchange(requests_, requests)) / kSeconds,
-       .write_p99_us = P99Between(writes_, writes, parts_.write_time.buckets()) / kNanosOfMicro});
-  writes_ = std::move(writes);
+       .write_p99_us = TakeP99Micros(parts_.write_time, &writes_),
+       .read_p99_us = TakeP99Micros(parts_.read_time, &reads_)});
   TellRegions();
 
   placement::NodeLoad all;
@@ -34,6 +42,7 @@ void LoadWatch::Look() {
     if (!store.silent_for || *store.silent_for > kEvery) continue;
     all.requests_per_second += store.news.load.requests_per_second;
     all.write_p99_us = std::max(all.write_p99_us, store.news.load.write_p99_us);
+    all.read_p99_us = std::max(all.read_p99_us, store.news.load.read_p99_us);
   }
   MutexLock lock(mutex_);
   history_.push_back(all);

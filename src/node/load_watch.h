@@ -23,6 +23,7 @@ class LoadWatch {
     store::Store& store;
     placement::Placement& placement;
     const Histogram& write_time;
+    const Histogram& read_time;
     std::function<std::uint64_t()> requests_so_far;
     Executor& executor;
   };
@@ -32,7 +33,7 @@ class LoadWatch {
   static constexpr Duration kEvery = Seconds(10);
 
   void Start();
-  // Of all nodes together, the oldest first: the sum of requests, and the slowest node's writes.
+  // Of all nodes together, the oldest first: the sum of requests, and the slowest node's times.
   std::vector<placement::NodeLoad> History() const;
 
  private:
@@ -48,6 +49,7 @@ class LoadWatch {
   std::map<RegionId, Region> regions_;
   std::uint64_t requests_ = 0;
   Histogram::Snapshot writes_;
+  Histogram::Snapshot reads_;
   mutable Mutex mutex_;
   std::deque<placement::NodeLoad> history_ GUARDED_BY(mutex_);
 };

@@ -197,6 +197,7 @@ void Node::OpenServices(const Environment& environment) {
       std::make_unique<LoadWatch>(LoadWatch::Parts{.store = *store_,
                                                    .placement = *placement_,
                                                    .write_time = store_->log_metrics().commit_time,
+                                                   .read_time = store_->log_metrics().read_time,
                                                    .requests_so_far = environment.requests_so_far,
                                                    .executor = *environment.executors.background});
   garbage_ = std::make_unique<kv::GarbageCollector>(

@@ -20,6 +20,7 @@ enum Field : std::uint64_t {
   kWriteP99 = 12,
   kIsSlow = 13,
   kReplicas = 14,
+  kReadP99 = 15,
 };
 
 std::string EncodeNumber(std::uint64_t number) {
@@ -51,6 +52,7 @@ std::string Encode(const NodeNews& news) {
   if (news.load != NodeLoad()) {
     Put(kRequests, EncodeNumber(news.load.requests_per_second), &out);
     Put(kWriteP99, EncodeNumber(news.load.write_p99_us), &out);
+    Put(kReadP99, EncodeNumber(news.load.read_p99_us), &out);
   }
   if (news.leader_time) {
     Put(kLeaderTerm, EncodeNumber(news.leader_time->term.value()), &out);
@@ -80,6 +82,7 @@ std::optional<NodeNews> DecodeNodeNews(std::string_view bytes) {
       case kZone: news.zone = value; break;
       case kRequests: news.load.requests_per_second = number.Varint(); break;
       case kWriteP99: news.load.write_p99_us = number.Varint(); break;
+      case kReadP99: news.load.read_p99_us = number.Varint(); break;
       case kIsSlow: news.is_slow = number.Varint() != 0; break;
       case kIsStopping: news.is_stopping = number.Varint() != 0; break;
       case kReplicas: news.replicas = number.Varint(); break;

@@ -15,6 +15,7 @@ struct NodeLoad {
   std::uint64_t requests_per_second = 0;
   // Within so long 99 of 100 writes that it leads are on the disks of a majority. Zero: none were.
   std::uint64_t write_p99_us = 0;
+  std::uint64_t read_p99_us = 0;
 
   friend bool operator==(const NodeLoad&, const NodeLoad&) = default;
 };

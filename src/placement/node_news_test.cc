@@ -15,7 +15,7 @@ TEST(NodeNews, ComesBackAsItWas) {
                 .process = 5,
                 .free_mib = 6,
                 .zone = "west",
-                .load = {.requests_per_second = 100'000, .write_p99_us = 900},
+                .load = {.requests_per_second = 100'000, .write_p99_us = 900, .read_p99_us = 80},
                 .is_slow = true,
                 .is_stopping = true};
   EXPECT_EQ(DecodeNodeNews(Encode(news)), news);

@@ -26,7 +26,7 @@ constexpr char kClusterBody[] =
 <div id="problems"></div>
 <h2>Last hour</h2>
 <div class="curves"><figure class="card" id="requests"></figure>
-<figure class="card" id="latency"></figure></div>
+<figure class="card" id="latency"></figure><figure class="card" id="reads"></figure></div>
 <h2>Nodes</h2><div class="card"><table id="nodes"></table></div>
 <h2>On the way</h2><div class="card"><table id="moves"></table></div>
 <p class="dim">Renewed every two seconds. <a href="/node">This node alone</a> &middot;
@@ -47,7 +47,7 @@ const bytes = (n) => {
 };
 const span = (s) => s < 90 ? Math.round(s) + " s" : s < 5400 ? Math.round(s / 60) + " min"
     : (s / 3600).toFixed(1) + " h";
-const millis = (s) => s ? (s * 1000).toFixed(1) + " ms" : "";
+const millis = (s) => s ? (s * 1000).toFixed(s < 0.001 ? 2 : 1) + " ms" : "";
 
 const curve = (id, title, values, apart, text) => {
   const most = Math.max(...values, 0), points = 3600 / apart;
@@ -92,7 +92,7 @@ const name = (n) => {
 const nodeRow = (n) => make("tr", {}, [name(n), cell(n.address, "mono"), cell(n.zone, "dim"),
   cell(stateTag(n)), cell(disk(n)), cell(bytes(n.bytes), "n"), cell(bytes(n.free_bytes), "n"),
   number(n.regions), number(n.leaders), number(n.requests_per_second),
-  cell(millis(n.write_p99_seconds), "n")]);
+  cell(millis(n.write_p99_seconds), "n"), cell(millis(n.read_p99_seconds), "n")]);
 const stuckRows = (n) => n.stuck.map((s) => make("tr", {}, [number(s.region), cell(""),
   cell(n.name), cell(""), cell(tag("stays", "bad")), cell(s.why, "why")]));
 const moveRow = (m) => make("tr", {}, [number(m.region), cell(bytes(m.bytes), "n"),
@@ -112,8 +112,10 @@ const show = (text) => {
   curve("requests", "Requests a second", h.requests_per_second, h.seconds_apart, count);
   curve("latency", "99 of 100 writes take at most", h.write_p99_seconds, h.seconds_apart,
         (s) => millis(s) || "0");
+  curve("reads", "99 of 100 reads take at most", h.read_p99_seconds, h.seconds_apart,
+        (s) => millis(s) || "0");
   fill("nodes", ["Node", "Address", "Zone", "State", "Disk", "#Data", "#Free", "#Regions",
-       "#Leaders", "#Requests/s", "#Writes, p99"], c.nodes.map(nodeRow), "none");
+       "#Leaders", "#Requests/s", "#Writes, p99", "#Reads, p99"], c.nodes.map(nodeRow), "none");
   fill("moves", ["#Region", "#Size", "From", "To", "", "Why"],
        [...c.nodes.flatMap(stuckRows), ...c.moves.map(moveRow)], "nothing is moved");
 };

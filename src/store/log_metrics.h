@@ -23,6 +23,7 @@ class LogMetrics {
   Histogram& commit_time;  // From a proposal until a majority has it on disk.
   Histogram& apply_wait;   // From the commit until apply begins.
   Histogram& apply_time;   // Of all that has gathered, until it is in the engine.
+  Histogram& read_time;    // Of a sample of reads, until their answer is whole.
   Counter& appends;        // Messages with entries to followers.
   Counter& cold_reads;     // Of entries for followers, from disk.
   Counter& cold_answers;   // Of these what was found, and most likely sent.

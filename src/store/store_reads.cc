@@ -13,6 +13,16 @@ constexpr ReadTurn::Limits kShortTurn = {.records = 1, .bytes = 1};
 // Clients that do not say how long they wait have given up by then. A read keeps its snapshot, and
 // with it what would be removed.
 constexpr Duration kLongestRead = Seconds(600);
+// A prime, so that clients who read and write by turns do not hide their reads.
+constexpr std::uint64_t kTimeOneReadIn = 17;
+
+Reader Timed(Reader reader, const Clock& clock, Histogram& times) {
+  return [reader = std::move(reader), &clock, &times, begin = clock.Now()](
+             const ReadView* view, const RegionError* error) mutable {
+    reader(view, error);
+    if (view != nullptr && !view->turn->goes_on()) times.Observe(clock.Now() - begin);
+  };
+}
 
 }  // namespace
 
@@ -45,7 +55,9 @@ void Store::Read(const RequestHeader& header, Reader reader, std::string questio
   const std::shared_ptr<Replica> replica =
       header.region < kFirstUserRegion ? nullptr : Find(header.region);
   if (replica == nullptr) return refuse(RegionNotFound{header.region});
-  replica->requests().fetch_add(1, std::memory_order_relaxed);
+  if (replica->requests().fetch_add(1, std::memory_order_relaxed) % kTimeOneReadIn == 0) {
+    reader = Timed(std::move(reader), parts_.clock, log_metrics_.read_time);
+  }
   // This order matters: see ReadGate.
   const Term ready = replica->ready_term();
   const std::uint64_t marks = replica->marks().version();

@@ -50,6 +50,9 @@ class Page(ClusterTest):
             self.assertIn('3 of 3 nodes up', window.run(text % 'facts'))
             self.assertIn('nothing is moved', window.run(text % 'moves'))
             self.assertEqual(window.run(text % 'problems'), '')
+            self.assert_ok(run('bench', '--workload', 'mixed', '--duration', '0.5', at=nodes[0].address))
+            for curve in ('latency', 'reads'):
+                wait_until(f'a time on the curve "{curve}"', lambda: window.run(text % curve).endswith(' ms'))
             nodes[2].kill()
             problems = wait_until('the page to name the problem', lambda: window.run(text % 'problems'))
             self.assertIn('node n3 is silent', problems)
