@@ -1,7 +1,7 @@
 rutile_library(env
   SOURCES env.cc
           posix/event_loop.cc posix/file_limit.cc posix/memory_limit.cc posix/posix_clock.cc posix/posix_files.cc
-          posix/strand_pool.cc posix/thread_executor.cc
+          posix/strand_pool.cc posix/thread_executor.cc posix/thread_priority.cc
           sim/machine.cc sim/sim_clock.cc sim/sim_executor.cc sim/sim_files.cc sim/sim_inode.cc
           sim/sim_log.cc sim/sim_network.cc sim/world.cc
   DEPS base)

@@ -36,8 +36,10 @@ struct PeerTransport::Shared {
          std::unique_ptr<Random> random_in, ChannelFactory connect_in)
       : options(std::move(options_in)),
         clock(clock_in),
-        executor(executor_in),
-        connect(std::move(connect_in)),
+        usual{.executor = &executor_in,
+              .connect = std::move(connect_in),
+              .batch_bytes = options.batch_bytes},
+        bulk(usual),
         random(std::move(random_in)) {}
 
   // Half of `backoff`, and a part of the other half.
@@ -62,8 +64,13 @@ struct PeerTransport::Shared {
 
   const PeerTransportOptions options;
   const Clock& clock;
-  Executor& executor;
-  const ChannelFactory connect;
+  struct Lane {
+    Executor* executor = nullptr;
+    ChannelFactory connect = {};
+    std::size_t batch_bytes = 0;
+  };
+  const Lane usual;
+  Lane bulk;  // Constant once there are peers.
 
   Receiver receiver;                 // Set before `started`, constant afterwards.
   std::atomic<bool> started{false};  // Release and acquire: whoever sees it sees `receiver`.
@@ -116,7 +123,8 @@ class PeerTransport::Report {
 //   (2) What a stream reports is heard only if it is the current one (generation_).
 class PeerTransport::Peer {
  public:
-  Peer(std::shared_ptr<Shared> shared, StoreId id) : shared_(std::move(shared)), id_(id) {}
+  Peer(std::shared_ptr<Shared> shared, StoreId id, bool is_bulk)
+      : shared_(std::move(shared)), lane_(is_bulk ? shared_->bulk : shared_->usual), id_(id) {}
 
   void SetAddress(std::string address) {
     MutexLock lock(mutex_);
@@ -142,6 +150,7 @@ class PeerTransport::Peer {
   std::optional<PeerBatch> TakeBatch() REQUIRES(mutex_);
 
   const std::shared_ptr<Shared> shared_;
+  const Shared::Lane& lane_;
   const StoreId id_;
 
   Mutex mutex_;
@@ -250,7 +259,7 @@ void PeerTransport::Peer::Send(const std::shared_ptr<Peer>& peer, std::string me
   }
   if (open) return Open(peer, generation, *open);
   // Once the sender's task is done, which may have more to say.
-  shared.executor.Post([peer] { SendBatch(peer); });
+  peer->lane_.executor->Post([peer] { SendBatch(peer); });
 }
 
 void PeerTransport::Peer::SendBatch(const std::shared_ptr<Peer>& peer) {
@@ -274,7 +283,7 @@ std::optional<PeerBatch> PeerTransport::Peer::TakeBatch() {
   batch.set_to_store(id_.value());
   std::size_t bytes = 0;
   while (!waiting_.empty() &&
-         (bytes == 0 || bytes + waiting_.front().size() <= shared_->options.batch_bytes)) {
+         (bytes == 0 || bytes + waiting_.front().size() <= lane_.batch_bytes)) {
     bytes += waiting_.front().size();
     batch.add_messages(std::move(waiting_.front()));
     waiting_.pop_front();
@@ -289,7 +298,7 @@ void PeerTransport::Peer::Open(const std::shared_ptr<Peer>& peer, std::uint64_t 
                                const std::string& address) {
   Bump(peer->shared_->counters.streams_opened);
   // A new channel each time: an old one would wait for a time of its own before it connects again.
-  std::unique_ptr<Channel> channel = peer->shared_->connect(address);
+  std::unique_ptr<Channel> channel = peer->lane_.connect(address);
   std::shared_ptr<StreamSender> sender = channel->OpenStream(
       kMethod, PeerDone::default_instance(), std::make_unique<Outgoing>(peer, generation));
   std::optional<PeerBatch> batch;
@@ -355,7 +364,7 @@ void PeerTransport::Peer::OnClosed(const std::shared_ptr<Peer>& peer, std::uint6
     shared.Complain(peer->id_, "store " + ToString(peer->id_) +
                                    " cannot be reached: " + std::string(status.message()));
   }
-  shared.executor.PostAfter(shared.WithJitter(backoff), [peer] { OnBackoffOver(peer); });
+  peer->lane_.executor->PostAfter(shared.WithJitter(backoff), [peer] { OnBackoffOver(peer); });
 }
 
 void PeerTransport::Peer::OnBackoffOver(const std::shared_ptr<Peer>& peer) {
@@ -394,6 +403,11 @@ PeerTransport::PeerTransport(PeerTransportOptions options, const Clock& clock, E
     : shared_(std::make_shared<Shared>(std::move(options), clock, executor, std::move(random),
                                        std::move(connect))) {}
 
+void PeerTransport::SendBulkBy(Executor& executor, ChannelFactory connect) {
+  // One message at a time: the receiver takes a batch apart on the thread that serves its clients.
+  shared_->bulk = {.executor = &executor, .connect = std::move(connect), .batch_bytes = 0};
+}
+
 PeerTransport::~PeerTransport() {
   shared_->Stop();
   decltype(shared_->peers) peers;
@@ -417,7 +431,7 @@ void PeerTransport::SetAddress(StoreId store, std::string address) {
     {
       MutexLock lock(shared_->mutex);
       std::shared_ptr<Peer>& known = shared_->peers[{store, is_bulk}];
-      if (known == nullptr) known = std::make_shared<Peer>(shared_, store);
+      if (known == nullptr) known = std::make_shared<Peer>(shared_, store, is_bulk);
       peer = known;
     }
     peer->SetAddress(address);

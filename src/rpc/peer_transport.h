@@ -57,6 +57,8 @@ class PeerTransport final : public Transport {
   // of the senders, serves to gather and to wait.
   PeerTransport(PeerTransportOptions options, const Clock& clock, Executor& executor,
                 std::unique_ptr<Random> random, ChannelFactory connect);
+  // From now on bulk gathers on `executor`, and goes by channels of `connect`. Before SetAddress().
+  void SendBulkBy(Executor& executor, ChannelFactory connect);
   // Waits for calls of the receiver that are under way. Nothing is delivered or sent afterwards.
   ~PeerTransport() override;
 

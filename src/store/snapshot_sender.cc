@@ -78,6 +78,8 @@ Status SnapshotSender::Open(Transfer& transfer) {
 
 Result<std::string> SnapshotSender::NextPart(Transfer& transfer) {
   std::string data;
+  // Who needs a second part is likely to fill it. Its last record goes beyond the limit.
+  if (transfer.taken) data.reserve(options_.snapshot_part_bytes + options_.snapshot_part_bytes / 8);
   const std::vector<DataRange>& ranges = transfer.ranges;
   while (data.size() < options_.snapshot_part_bytes) {
     if (transfer.iterator == nullptr) {

@@ -9,6 +9,7 @@
 #include "engine/rocks/rocks_health.h"
 #include "engine/rocks/rocks_space.h"
 #include "engine/rocks/rocks_status.h"
+#include "env/posix/thread_priority.h"
 
 namespace rutile::engine {
 namespace {
@@ -35,7 +36,13 @@ class RocksListener final : public rocksdb::EventListener {
     if (info.table_properties.num_deletions > 0) space_->OnDeletions();
   }
 
+  void OnFlushBegin(rocksdb::DB* /*db*/, const rocksdb::FlushJobInfo& /*info*/) override {
+    posix::RunInBackground(/*nice=*/0);
+  }
+
   void OnCompactionBegin(rocksdb::DB* /*db*/, const rocksdb::CompactionJobInfo& info) override {
+    // This is the compaction's thread. It keeps its full share, or writes would outrun it.
+    posix::RunInBackground(/*nice=*/0);
     std::uint64_t bytes = 0;
     for (const std::string& path : info.input_files) {
       std::uint64_t size = 0;

@@ -6,8 +6,11 @@
 #include <rocksdb/sst_file_writer.h>
 
 #include <algorithm>
+#include <array>
+#include <cmath>
 #include <filesystem>
 #include <map>
+#include <optional>
 #include <string_view>
 #include <utility>
 
@@ -22,22 +25,70 @@ std::string AbsolutePath(const std::string& directory, const std::string& path) 
   return std::filesystem::path(directory).parent_path() / path;
 }
 
+// Whether the values look compressed or encrypted: all bytes are about equally frequent.
+bool IsNoise(const std::vector<std::pair<std::string, std::string>>& records) {
+  constexpr double kBitsOfNoise = 7.8;
+  std::array<double, 256> counts = {};
+  double all = 0;
+  for (const auto& [key, value] : records) {
+    for (const char byte : key + value) ++counts[static_cast<unsigned char>(byte)];
+    all += static_cast<double>(key.size() + value.size());
+  }
+  double bits = 0;
+  for (const double count : counts) {
+    if (count > 0) bits -= count / all * std::log2(count / all);
+  }
+  return bits >= kBitsOfNoise;
+}
+
+// Begins its file when it has seen enough records to choose a compression.
 class RocksTableWriter final : public TableWriter {
  public:
-  RocksTableWriter(const rocksdb::Options& options, const RocksFamily& family)
-      : directory_(family.directory),
-        writer_(rocksdb::EnvOptions(options), options, family.handle,
-                /*invalidate_page_cache=*/false) {}
+  RocksTableWriter(rocksdb::Options options, const RocksFamily& family, std::string path)
+      : options_(std::move(options)), family_(family), path_(std::move(path)) {}
 
-  Status Open(const std::string& path) { return FromRocks(writer_.Open(path), directory_); }
   Status Put(std::string_view key, std::string_view value) override {
-    return FromRocks(writer_.Put(key, value), directory_);
+    if (writer_) return FromRocks(writer_->Put(key, value), family_.directory);
+    sample_.emplace_back(key, value);
+    sample_bytes_ += key.size() + value.size();
+    return sample_bytes_ < kSampleBytes ? Status() : Begin();
   }
-  Status Finish() override { return FromRocks(writer_.Finish(), directory_); }
+  Status Finish() override {
+    if (!writer_) RUTILE_RETURN_IF_ERROR(Begin());
+    return FromRocks(writer_->Finish(), family_.directory);
+  }
 
  private:
-  const std::string& directory_;
-  rocksdb::SstFileWriter writer_;
+  static constexpr std::size_t kSampleBytes = std::size_t{32} << 10;
+  // A sync of the log may have to wait for one of these.
+  static constexpr std::size_t kWriteBytes = std::size_t{256} << 10;
+
+  Status Begin() {
+    // The lowest level's compression would take a fifth of a snapshot's time and gain nothing.
+    if (IsNoise(sample_)) options_.bottommost_compression = rocksdb::kDisableCompressionOption;
+    // Past the system's cache where the file system allows it: there these bytes would take the
+    // place of what clients read, and cost more than writing them does.
+    if (!Open(/*is_direct=*/true).ok()) RUTILE_RETURN_IF_ERROR(Open(/*is_direct=*/false));
+    for (const auto& [key, value] : std::exchange(sample_, {})) {
+      RUTILE_RETURN_IF_ERROR(Put(key, value));
+    }
+    return {};
+  }
+
+  Status Open(bool is_direct) {
+    rocksdb::EnvOptions file(options_);
+    file.use_direct_writes = is_direct;
+    file.writable_file_max_buffer_size = kWriteBytes;
+    writer_.emplace(file, options_, family_.handle, /*invalidate_page_cache=*/false);
+    return FromRocks(writer_->Open(path_), family_.directory);
+  }
+
+  rocksdb::Options options_;
+  const RocksFamily family_;
+  const std::string path_;
+  std::vector<std::pair<std::string, std::string>> sample_;
+  std::size_t sample_bytes_ = 0;
+  std::optional<rocksdb::SstFileWriter> writer_;
 };
 
 }  // namespace
@@ -46,9 +97,8 @@ Result<std::unique_ptr<TableWriter>> NewRocksTable(const RocksFamily& family, ro
                                                    const std::string& path) {
   rocksdb::Options options = family.db.GetOptions(family.handle);
   options.env = &env;
-  auto writer = std::make_unique<RocksTableWriter>(options, family);
-  RUTILE_RETURN_IF_ERROR(writer->Open(AbsolutePath(family.directory, path)));
-  return std::unique_ptr<TableWriter>(std::move(writer));
+  return std::unique_ptr<TableWriter>(std::make_unique<RocksTableWriter>(
+      std::move(options), family, AbsolutePath(family.directory, path)));
 }
 
 // RocksDB takes what it is given away. Another name of the same bytes spares copying them.

@@ -1,7 +1,6 @@
 #include "env/posix/thread_executor.h"
 
 #include <pthread.h>
-#include <sys/resource.h>
 
 #include <algorithm>
 #include <condition_variable>
@@ -12,6 +11,7 @@
 #include <vector>
 
 #include "env/posix/posix_clock.h"
+#include "env/posix/thread_priority.h"
 
 namespace rutile::posix {
 
@@ -19,8 +19,7 @@ class ThreadExecutor::Loop {
  public:
   Loop(const std::string& name, int nice)
       : thread_([this, nice] {
-          // Of this thread alone. More than that is refused to nobody.
-          if (nice != 0) static_cast<void>(::setpriority(PRIO_PROCESS, 0, nice));
+          if (nice != 0) RunInBackground(nice);
           Run();
         }) {
     ::pthread_setname_np(thread_.native_handle(), name.substr(0, 15).c_str());

@@ -25,7 +25,7 @@ constexpr std::int32_t kStreamWindow = 4 << 20;
 constexpr std::int32_t kConnectionWindow = 64 << 20;
 constexpr std::size_t kReadBytes = 64u << 10;
 // A socket that goes on giving does not keep the others waiting.
-constexpr int kReadsPerEvent = 16;
+constexpr int kReadsPerEvent = 4;
 constexpr std::size_t kWriteBytes = 256u << 10;
 constexpr std::size_t kKeptBytes = 16u << 10;
 constexpr std::string_view kUnimplemented = "12";  // A status of gRPC.
@@ -491,7 +491,8 @@ void H2Connection::ReadSocket() {
   static thread_local std::array<std::uint8_t, kReadBytes> buffer;
   const std::shared_ptr<H2Connection> stay = shared_from_this();
   for (int reads = 0; is_open() && (broken_.ok() || closing_); ++reads) {
-    if (reads == kReadsPerEvent) return loop_.Post([stay] { stay->ReadSocket(); });
+    // In the next round: this one flushes first, and other sockets have their turn.
+    if (reads == kReadsPerEvent) return loop_.PostAfter(Duration(), [stay] { stay->ReadSocket(); });
     const ssize_t size = ::recv(fd_, buffer.data(), buffer.size(), 0);
     if (size == 0) return Break(Ended("the other side closed the connection"));
     if (size < 0) {
