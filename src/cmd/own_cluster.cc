@@ -1,6 +1,7 @@
 #include "cmd/own_cluster.h"
 
 #include <algorithm>
+#include <array>
 #include <memory>
 #include <optional>
 #include <utility>
@@ -24,6 +25,25 @@ constexpr Duration kJoinTimeout = Seconds(5);
 constexpr Duration kAskAgain = Seconds(1);
 constexpr Duration kRemind = Seconds(60);
 constexpr std::uint16_t kUsualPort = 20160;
+
+// A node that is stopping hangs up, too, but then it is not there at the next try.
+constexpr int kMostHangUps = 5;
+
+// Somebody listens, and ends the connection before any answer.
+bool SuggestsOtherTls(const Status& why) {
+  constexpr std::array kSigns = {"TLS", "closed the connection", "reset by peer"};
+  return std::ranges::any_of(
+      kSigns, [&](const char* sign) { return why.message().find(sign) != std::string_view::npos; });
+}
+
+Status OtherTls(const Status& why, bool has_tls) {
+  return Status(
+      Code::kFailedPrecondition,
+      std::string(why.message()) +
+          (has_tls ? "; give --tls-cert, --tls-key and --tls-ca as the other nodes have them, or "
+                     "none if they have none"
+                   : "; if the cluster uses TLS, give --tls-cert, --tls-key and --tls-ca"));
+}
 
 bool HasOthers(const KnownNodes& known, StoreId self) {
   return known.nodes.size() > 1 || (known.nodes.size() == 1 && self != StoreId(1));
@@ -133,14 +153,18 @@ class Joining {
   // Until it is answered.
   Result<JoinResponse> Ask(const Identity& identity) {
     JoinRequest request = RequestOf(identity);
+    int hung_up = 0;  // In a row.
     for (Duration waited{0};; waited += kAskAgain) {
       request.set_wall_ms(finder_.clock.WallMillis());
       Result<JoinResponse> answer = Call(request);
-      const bool may_pass = !answer.ok() || answer.value().try_again();
+      const bool answer_came = answer.ok();
+      const bool may_pass = !answer_came || answer.value().try_again();
       if (!may_pass) return Judge(std::move(answer).value());
       Status why = answer.ok() ? Status(Code::kUnavailable, answer.value().error())
                                : std::move(answer).status();
       why = std::move(why).WithContext("--join " + options_.join);
+      hung_up = !answer_came && SuggestsOtherTls(why) ? hung_up + 1 : 0;
+      if (hung_up == kMostHangUps) return OtherTls(why, !options_.tls.empty());
       if (!finder_.pause) return why;
       if (waited % kRemind == Duration(0)) {
         RUTILE_LOG(finder_.logger, kWarn, "the cluster cannot be joined yet, the node tries again",

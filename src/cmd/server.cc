@@ -18,6 +18,7 @@
 #include "env/posix/posix_clock.h"
 #include "env/posix/posix_files.h"
 #include "env/posix/thread_executor.h"
+#include "env/posix/thread_priority.h"
 #include "node/known_nodes.h"
 #include "node/node.h"
 #include "rpc/connection_limit.h"
@@ -41,6 +42,7 @@
 namespace rutile::cmd {
 namespace {
 
+constexpr int kBackgroundNice = 5;
 // How long a stop waits for others to take over leadership, and for requests under way.
 constexpr Duration kDrainTime = Seconds(10);
 constexpr Duration kGraceTime = Seconds(5);
@@ -95,6 +97,14 @@ Result<node::Identity> RestoreIdentity(const ServerOptions& options) {
           : node::ClusterSpec::Parse(options.cluster, options.cluster_token, options.replicas,
                                      options.api);
   if (!cluster.ok()) return cluster.status();
+  // Only the first nodes' identities follow from their options.
+  const Result<node::KnownNodes> known = node::LoadKnownNodes(files);
+  if (known.ok() && options.cluster.empty() && known.value().nodes.size() > 1) {
+    return Status(Code::kFailedPrecondition,
+                  "the data directory is that of one of several nodes; give the --cluster that it "
+                  "began with. If it had none, remove the node (`rutile node remove`) and join "
+                  "with an empty directory");
+  }
   return node::RestoreIdentity(files, cluster.value(), options.name);
 }
 
@@ -170,9 +180,10 @@ class Server::Parts {
   // Their threads are stopped before the node goes; the objects outlive whoever may still post.
   posix::EventLoop client_loop_{"client"};  // Requests, and reads.
   posix::EventLoop region_loop_{"region"};  // Raft, and the streams between nodes.
+  posix::EventLoop bulk_loop_{"bulk"};      // Snapshots on their way out.
   std::vector<std::unique_ptr<posix::ThreadExecutor>> log_executors_;  // One for each stream.
   posix::ThreadExecutor apply_executor_{"apply"};
-  posix::ThreadExecutor background_executor_{"background", /*nice=*/5};
+  posix::ThreadExecutor background_executor_{"background", kBackgroundNice};
   posix::ThreadExecutor reads_executor_{"reads"};  // Long ones.
 
   // While it starts and while it stops, a node does not wait for space; nor does it fail for want
@@ -288,6 +299,10 @@ void Server::Parts::MakeTransport() {
       [this](const std::string& address) {
         return rpc::NewH2Channel(address, region_loop_, PeerChannel(client_tls_));
       });
+  bulk_loop_.Post([] { posix::RunInBackground(kBackgroundNice); });
+  transport_->SendBulkBy(bulk_loop_, [this](const std::string& address) {
+    return rpc::NewH2Channel(address, bulk_loop_, PeerChannel(client_tls_));
+  });
   for (const placement::Member& member : cluster_.members) {
     transport_->SetAddress(member.store, member.address);
   }
@@ -522,6 +537,7 @@ void Server::Parts::StopExecutors() {
   background_executor_.Shutdown();
   reads_executor_.Shutdown();
   region_loop_.Shutdown();
+  bulk_loop_.Shutdown();
   client_loop_.Shutdown();
 }
 

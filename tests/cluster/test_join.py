@@ -1,5 +1,6 @@
 """Nodes join a cluster that runs, are drained and removed, and restart one after the other under load."""
 import json
+import os
 import subprocess
 import time
 
@@ -86,6 +87,12 @@ class Join(ClusterTest):
         self.assert_error(self.refusal(data='elsewhere'), 1, 'belongs to cluster')
         # Nothing of it has stayed.
         self.assertEqual(set(self.listed()), {'n1', 'n2', 'n3'})
+
+    def test_a_node_that_joined_gets_no_made_up_identity(self):
+        first = self.serving('first')
+        self.serving('data', '--join', first.address, name='n2').kill()
+        os.remove(self.path('data/IDENTITY'))
+        self.assert_error(self.refused('--name', 'n2', '--restore-identity'), 1, 'one of several nodes', 'node remove')
 
     def test_a_clock_that_is_off_is_told(self):
         self.start()

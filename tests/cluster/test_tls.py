@@ -26,6 +26,14 @@ class Tls(ClusterTest):
                      '-CAkey', f'{authority}.key', '-CAcreateserial', '-extfile', f'{name}.ext', '-out', f'{name}.pem')
         return ['--tls-cert', self.path(f'{name}.pem'), '--tls-key', self.path(f'{name}.key')]
 
+    def test_a_node_with_other_settings_does_not_join(self):
+        ca = ['--tls-ca', self.authority('ours')]
+        ours = [*self.certificate('node', 'ours'), *ca]
+        encrypted, plain = self.serving('encrypted', *ours), self.serving('plain')
+        self.assert_error(self.refused('--join', encrypted.address), 1, 'if the cluster uses TLS', '--tls-cert')
+        self.assert_error(self.refused('--join', plain.address, *ours), 1, 'no TLS', 'none if they have none')
+        self.serving('data', '--join', encrypted.address, *ours, name='n2')
+
     def test_a_cluster_of_which_all_connections_are_encrypted(self):
         ca = ['--tls-ca', self.authority('ours')]
         self.authority('others')
