@@ -65,7 +65,8 @@ class Phase {
     const std::uint64_t retries = target_.retries();
     while (true) {
       const Duration wait = StartWhatIsDue();
-      if (under_way_ == 0 && over_ && client_.Now() - begin_ >= plan_.duration) break;
+      const bool is_time = client_.Now() - begin_ >= plan_.duration || options_.is_interrupted();
+      if (under_way_ == 0 && over_ && is_time) break;
       client_.Poll(wait);
       Tell(client_.Now());
     }
@@ -96,6 +97,7 @@ class Phase {
 
   // With a rate, what should have started in time is started, though late, until it is hopeless.
   bool IsOver(Instant now, Instant due) const {
+    if (options_.is_interrupted()) return true;
     if (plan_.duration == Duration(0)) return started_ >= plan_.operations;
     const Instant end = begin_ + plan_.duration;
     return due >= end || now >= end + options_.target.op_timeout;

@@ -40,6 +40,8 @@ struct LoadOptions {
   // Write every key once before the warm-up.
   bool preload = false;
   std::function<void(const LoadProgress&)> progress = {};
+  // Once it says so the run ends early, and reports what it has measured.
+  std::function<bool()> is_interrupted = [] { return false; };
 };
 
 // What was seen after the warm-up. Operations that were under way at the end are waited for; they

@@ -2,7 +2,9 @@
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
+#include <csignal>
 #include <cstdio>
+#include <functional>
 #include <map>
 #include <memory>
 #include <nlohmann/json.hpp>
@@ -113,12 +115,23 @@ void Translate(const BenchFlags& flags, bench::LoadOptions* load) {
   load->warmup = seconds(flags.warmup_seconds);
 }
 
+// The first Ctrl-C ends the run with its result, the second one the program.
+std::function<bool()> CatchInterrupt() {
+  static volatile std::sig_atomic_t is_interrupted = 0;
+  struct sigaction action = {};
+  action.sa_handler = [](int) { is_interrupted = 1; };
+  action.sa_flags = static_cast<int>(SA_RESETHAND);
+  ::sigaction(SIGINT, &action, nullptr);
+  return [] { return is_interrupted != 0; };
+}
+
 int RunBench(const BenchFlags& flags) {
   if (flags.target == "etcd" && flags.api == "batch") {
     return Fail(Status(Code::kInvalidArgument, "--api batch: etcd has no such call"));
   }
   bench::LoadOptions load = flags.load;
   Translate(flags, &load);
+  load.is_interrupted = CatchInterrupt();
   const bool terminal = isatty(STDERR_FILENO) != 0;
   if (terminal || flags.progress) {
     load.progress = [terminal](const bench::LoadProgress& progress) {

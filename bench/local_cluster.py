@@ -1,0 +1,90 @@
+"""A cluster of real processes on this machine, and load on it, for the benchmarks beside this file."""
+from __future__ import annotations
+
+import contextlib
+import json
+import os
+import pathlib
+import signal
+import subprocess
+import sys
+import tempfile
+import typing
+import urllib.request
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / 'tests' / 'cluster'))
+import harness as harness  # type: ignore[import]  # noqa: E402
+
+Json = dict[str, typing.Any]
+Node = typing.Any  # The harness has no types.
+
+
+class Cluster:
+    def __init__(self, directory: str, flags: tuple[str, ...]) -> None:
+        self.directory = directory
+        self.flags = flags
+        self.nodes: list[Node] = []
+        self._status_ports: dict[str, int] = {}
+
+    def add(self, name: str, *flags: str, port: int | None = None) -> Node:
+        """Starts a node, and does not wait for it."""
+        self._status_ports[name] = harness.free_port()
+        self.nodes.append(harness.Node(f'{self.directory}/{name}', *flags, *self.flags, '--status-listen',
+                                       f'127.0.0.1:{self._status_ports[name]}', name=name, port=port))
+        return self.nodes[-1].start()
+
+    def running(self) -> list[Node]:
+        return [node for node in self.nodes if node.running()]
+
+    def endpoints(self) -> str:
+        return str(harness.endpoints(self.running()))
+
+    def page(self, node: Node, path: str) -> str:
+        direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+        with direct.open(f'http://127.0.0.1:{self._status_ports[node.name]}{path}') as answer:
+            return str(answer.read().decode())
+
+    def describe(self) -> Json:
+        """As `rutile node list --json` does. Starting that again and again would disturb what is measured."""
+        answer: Json = json.loads(self.page(self.running()[0], '/cluster'))
+        return answer
+
+
+@contextlib.contextmanager
+def started(size: int, *flags: str, founders: tuple[str, ...] = ()) -> typing.Iterator[Cluster]:
+    """`flags` are for all nodes, `founders` for those that the cluster begins with."""
+    with tempfile.TemporaryDirectory(dir='/var/tmp') as scratch:
+        cluster = Cluster(scratch, flags)
+        ports = {f'n{i + 1}': harness.free_port() for i in range(size)}
+        members = ','.join(f'{name}=127.0.0.1:{port}' for name, port in ports.items())
+        try:
+            for name, port in ports.items():
+                cluster.add(name, '--cluster', members, *founders, port=port)
+            for node in cluster.nodes:
+                node.await_listening()
+            yield cluster
+        finally:
+            for node in cluster.running():
+                node.kill()
+
+
+def cpu_seconds(node: Node) -> float:
+    """What its process has taken so far."""
+    fields = pathlib.Path(f'/proc/{node.process.pid}/stat').read_text().rpartition(')')[2].split()
+    return (int(fields[11]) + int(fields[12])) / os.sysconf('SC_CLK_TCK')
+
+
+class Load:
+    """`rutile bench`, which runs from now on."""
+
+    def __init__(self, cluster: Cluster, *flags: str) -> None:
+        self._process = subprocess.Popen([harness.binary, 'bench', '--endpoint', cluster.endpoints(), '--json', *flags],
+                                         text=True, stdout=subprocess.PIPE)
+
+    def result(self) -> Json:
+        answer: Json = json.loads(self._process.communicate()[0])
+        return answer
+
+    def stop(self) -> Json:
+        self._process.send_signal(signal.SIGINT)
+        return self.result()
