@@ -8,7 +8,9 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "bench/median.h"
@@ -20,8 +22,8 @@ namespace {
 using State = Picture::Store::State;
 
 struct Size {
-  std::size_t stores = 30;
-  std::size_t regions = 9'000;
+  std::size_t stores = 1000;
+  std::size_t regions = 1'000'000;
   std::uint64_t seed = 1;
 };
 
@@ -32,22 +34,48 @@ constexpr double kMibPerTib = 1 << 20;
 // What happens to a cluster at rest. Returns how much must be copied at least, in MiB.
 using Event = std::function<double(PlannedWorld&)>;
 
-double AllMib(const Picture& picture) {
-  double all = 0;
+// What the stores lack of their shares. Each zone has one replica of every region.
+double Lacking(const Picture& picture) {
+  std::vector<double> mib(picture.stores.size());
+  double of_a_zone = 0;
   for (const Picture::Region& region : picture.regions) {
-    all += static_cast<double>(region.size_mib) * region.count;
+    for (const auto store : region.replicas()) mib[store] += region.size_mib;
+    of_a_zone += region.size_mib;
   }
-  return all;
+  std::map<std::uint16_t, double> capacity;
+  for (const Picture::Store& store : picture.stores) {
+    capacity[store.zone] += static_cast<double>(store.capacity_mib);
+  }
+  double lacking = 0;
+  for (std::size_t i = 0; i < mib.size(); ++i) {
+    const Picture::Store& store = picture.stores[i];
+    // Only new stores count: what the others lack was too little to be worth a move.
+    if (mib[i] == 0)
+      lacking += of_a_zone * static_cast<double>(store.capacity_mib) / capacity[store.zone];
+  }
+  return lacking;
 }
 
-Event Join(std::size_t count) {
-  return [count](PlannedWorld& world) {
-    const std::size_t before = world.picture.stores.size();
+Event Join(std::size_t count, std::uint64_t times_capacity = 1) {
+  return [=](PlannedWorld& world) {
     for (std::size_t i = 0; i < count; ++i) {
-      world.picture.stores.push_back(world.picture.stores[i]);
+      Picture::Store store = world.picture.stores[i];
+      store.free_mib = store.capacity_mib *= times_capacity;
+      world.picture.stores.push_back(store);
     }
-    return AllMib(world.picture) * static_cast<double>(count) / static_cast<double>(before + count);
+    return Lacking(world.picture);
   };
+}
+
+// For an hour other regions are hot each minute. Only leaders should move.
+double MoveLoad(PlannedWorld& world) {
+  SeededRandom random(world.steps);
+  std::vector<Picture::Region>& regions = world.picture.regions;
+  for (int minute = 0; minute < 60; ++minute) {
+    for (Picture::Region& region : regions) region.load = random.OneIn(1000) ? 300 : 0;
+    for (int step = 0; step < 6; ++step) world.Step();
+  }
+  return 0;
 }
 
 Event Die(std::size_t count) {
@@ -70,6 +98,7 @@ double PassMs(const Picture& picture) {
     const auto begin = std::chrono::steady_clock::now();
     Planner planner(picture, {});
     planner.Heal();
+    planner.SpreadOverZones();
     planner.SpreadReplicas();
     planner.SpreadLeaders();
     times.push_back(
@@ -79,53 +108,50 @@ double PassMs(const Picture& picture) {
   return bench::Median(times);
 }
 
-int Measure(const std::string& name, const Event& event, const Size& size) {
-  PlannedWorld world(size.seed, size.stores, size.regions, kRegionMib);
-  if (!world.Settle(kMostSteps)) return 1;
-  const double least = event(world);
-  const double pass_ms = PassMs(world.picture);
+// `world` is at rest. Returns whether all goals hold that do not depend on the machine.
+bool Measure(const std::string& name, const Event& event, PlannedWorld world) {
+  constexpr double kMostCopies = 1.1;
   world.moved_mib = 0;
   const std::size_t begin = world.steps;
+  const double least = event(world);
+  const double pass_ms = PassMs(world.picture);
   const bool ends = world.Settle(kMostSteps);
-  const double hours =
-      static_cast<double>(world.steps - begin) / 360 - 1;  // It waits for an hour of silence.
+  // It waits for an hour of silence.
+  const double hours = static_cast<double>(world.steps - begin) / 360 - 1;
   const std::size_t ordered = world.ordered;
   for (int i = 0; i < 24; ++i) world.Settle(kMostSteps);  // Each an hour.
   const bool is_silent = world.ordered == ordered;
-  fmt::print("| {} | {:.2f} | {:.2f} | {:.1f} | {:.0f} | {:.1f} % | {} |\n", name,
-             world.moved_mib / kMibPerTib, world.moved_mib / least, hours, pass_ms,
+  fmt::print("| {} | {:.2f} | {} | {:.1f} | {:.0f} | {:.1f} % | {} |\n", name,
+             world.moved_mib / kMibPerTib,
+             least > 0 ? fmt::format("{:.2f}", world.moved_mib / least) : "-", hours, pass_ms,
              world.Spread() * 100, is_silent ? "yes" : "no");
   std::fflush(stdout);
+  if (world.CountCrowded() + world.CountWounded() > 0) {
+    world.problems.emplace_back("regions are left without a live replica in each zone");
+  }
   for (const std::string& problem : world.problems) fmt::print(stderr, "{}\n", problem);
-  return ends && is_silent && world.problems.empty() ? 0 : 1;
-}
-
-void MeasurePass() {
-  constexpr Size kLarge{.stores = 1000, .regions = 1'000'000};
-  PlannedWorld world(kLarge.seed, kLarge.stores, kLarge.regions, kRegionMib);
-  const double spread_ms = PassMs(world.picture);
-  Join(1)(world);
-  const double join_ms = PassMs(world.picture);
-  Die(1)(world);
-  fmt::print(
-      "A pass over {} nodes with {} regions takes {:.0f} ms, {:.0f} when a node has joined, "
-      "and {:.0f} when another one has died\n\n",
-      kLarge.stores, kLarge.regions, spread_ms, join_ms, PassMs(world.picture));
+  return ends && is_silent && world.problems.empty() && world.moved_mib <= kMostCopies * least;
 }
 
 int Run(const Size& size) {
-  MeasurePass();
-  fmt::print("{} nodes, {} regions of about {} MiB, seed {}\n\n", size.stores, size.regions,
-             kRegionMib, size.seed);
+  fmt::print("{} nodes in three zones, {} regions of about {} MiB, seed {}\n\n", size.stores,
+             size.regions, kRegionMib, size.seed);
+  PlannedWorld world(size.seed, size.stores, size.regions, kRegionMib);
+  if (!world.Settle(kMostSteps)) return 1;
   fmt::print(
       "| | TiB copied | of the least possible | hours | ms a pass | farthest from its share "
       "| then silent for a day |\n|---|---|---|---|---|---|---|\n");
   const std::size_t many = std::max<std::size_t>(size.stores / 10, 1);
+  const std::size_t rack = std::max<std::size_t>(size.stores / 25, 1);
+  const std::pair<std::string, Event> events[] = {
+      {"a node dies", Die(1)},
+      {fmt::format("a rack of {} dies", rack), Die(rack)},
+      {"the load moves each minute", MoveLoad},
+      {"a node joins", Join(1)},
+      {fmt::format("{} nodes join", many), Join(many)},
+      {fmt::format("{} nodes join with four times the disk", many), Join(many, 4)}};
   int failed = 0;
-  failed += Measure("a node joins", Join(1), size);
-  failed += Measure(fmt::format("{} nodes join", many), Join(many), size);
-  failed += Measure("a node dies", Die(1), size);
-  failed += Measure(fmt::format("a rack of {} dies", many), Die(many), size);
+  for (const auto& [name, event] : events) failed += Measure(name, event, world) ? 0 : 1;
   return failed;
 }
 

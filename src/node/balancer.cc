@@ -22,6 +22,8 @@ using StepKind = store::MemberStep::Kind;
 constexpr Duration kLookEvery = Seconds(1);
 constexpr Duration kLookAtMovesEvery = Milliseconds(100);
 constexpr Duration kHandOverEvery = Milliseconds(50);
+// In times of the last plan: a large cluster has other work for this thread, too.
+constexpr int kRestAfterPlan = 10;
 // By then whoever leads placement has heard from all nodes that are there.
 constexpr Duration kGetToKnow = Seconds(20);
 
@@ -120,8 +122,13 @@ void Balancer::HandOverNow() {
 }
 
 void Balancer::Look() {
-  const bool is_moving = !parts_.placement.View()->moves.empty() && parts_.placement.IsLeader();
-  parts_.executor.PostAfter(is_moving ? kLookAtMovesEvery : kLookEvery, [this] { Look(); });
+  Tend();
+  const bool has_work = may_go_on_ || !parts_.placement.View()->moves.empty();
+  const bool is_busy = has_work && parts_.placement.IsLeader();
+  parts_.executor.PostAfter(is_busy ? kLookAtMovesEvery : kLookEvery, [this] { Look(); });
+}
+
+void Balancer::Tend() {
   const placement::StoreState own = parts_.placement.View()->StateOf(parts_.placement.self());
   if (!Serves(own)) HandOverNow();
   if (!parts_.placement.IsLeader()) {
@@ -136,14 +143,25 @@ void Balancer::Look() {
   GoOn(*state);
   TendPlacement();
   if (now - led_since_ < std::min(kGetToKnow, options_.dead_after)) return;
-  // What has ended may have made room for more.
-  may_go_on_ = may_go_on_ || state->moves.size() < moves_;
-  moves_ = state->moves.size();
-  if (now - planned_ <
-      (may_go_on_ ? std::min(kLookEvery, options_.plan_every) : options_.plan_every))
-    return;
+  if (!IsPlanDue(*state, now)) return;
   planned_ = now;
   Plan(*state);
+  took_to_plan_ = parts_.clock.Now() - now;
+}
+
+bool Balancer::IsPlanDue(const placement::State& state, Instant now) {
+  // A move that has ended makes room for the next, and a node that has joined or leaves has work.
+  const std::size_t changing = static_cast<std::size_t>(
+      std::ranges::count_if(parts_.placement.Stores(), [](const placement::StoreStatus& store) {
+        const bool is_new = store.state == placement::StoreState::kFilling && store.silent_for;
+        return is_new || store.state == placement::StoreState::kLeaving;
+      }));
+  may_go_on_ = may_go_on_ || state.moves.size() < moves_ || changing > changing_;
+  moves_ = state.moves.size();
+  changing_ = changing;
+  // The next plan must count what the last one has ordered.
+  if (unsettled_orders_ > 0 || !may_go_on_) return now - planned_ >= options_.plan_every;
+  return now - planned_ >= kRestAfterPlan * took_to_plan_;
 }
 
 // --- What was begun.
@@ -278,6 +296,7 @@ void Balancer::Plan(const placement::State& state) {
   Welcome(drawn);
   placement::Planner planner(drawn.picture, drawn.under_way);
   std::vector<Order> orders = planner.Heal();
+  std::ranges::move(planner.SpreadOverZones(), std::back_inserter(orders));
   std::ranges::move(planner.SpreadReplicas(), std::back_inserter(orders));
   for (const Order& order : orders) {
     const auto store = [&](Picture::StoreIndex place) {
@@ -287,8 +306,11 @@ void Balancer::Plan(const placement::State& state) {
     const RegionId region = drawn.regions[order.region].region.id;
     RUTILE_LOG(parts_.logger, kInfo, "a replica is to move", {"region", ToString(region)},
                {"from_store", ToString(move.from)}, {"to_store", ToString(move.to)});
+    ++unsettled_orders_;
     parts_.placement.Execute(placement::BeginMove{.region = region, .move = move},
-                             [](const Result<std::string>&) {});
+                             [this](const Result<std::string>&) {
+                               parts_.executor.Post([this] { --unsettled_orders_; });
+                             });
   }
   may_go_on_ = !orders.empty();
   for (const Order& order : planner.SpreadLeaders()) {

@@ -52,6 +52,8 @@ class Balancer {
 
  private:
   void Look();
+  void Tend();
+  bool IsPlanDue(const placement::State& state, Instant now);
   void HandOverNow();
   // How long a node was silent, as far as can be known here.
   Duration SilenceOf(const placement::StoreStatus& store) const;
@@ -73,7 +75,10 @@ class Balancer {
   const Parts parts_;
   Instant led_since_ = {};
   Instant planned_ = {};
-  std::size_t moves_ = 0;   // Under way when it was last looked.
+  std::size_t moves_ = 0;             // Under way when it was last looked.
+  std::size_t changing_ = 0;          // Nodes that filled or left then.
+  std::size_t unsettled_orders_ = 0;  // Proposed, and not in the replicated state yet.
+  Duration took_to_plan_ = {};
   bool may_go_on_ = false;  // There may be more to order than at the last plan.
   std::map<StoreId, Instant> empty_since_ = {};  // Those that leave, as it seems.
   LeaderHandover handover_;

@@ -36,6 +36,7 @@ void DrawStores(Duration dead_after, Duration at_least, DrawnCluster* drawn) {
                                      .zone = zone.first->second,
                                      .capacity_mib = status.news.free_mib,
                                      .free_mib = status.news.free_mib});
+    if (status.news.zone.empty() && silent <= dead_after) drawn->picture.has_zones = false;
   }
 }
 

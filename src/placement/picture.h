@@ -53,6 +53,8 @@ struct Picture {
   std::vector<Store> stores = {};
   std::vector<Region> regions = {};
   std::size_t voters = 3;  // That a region should have.
+  // All stores say theirs. Else the first one that does would get a replica of everything.
+  bool has_zones = true;
 };
 
 // What is to be done to a region. One replica goes in exchange for another, which has the data by

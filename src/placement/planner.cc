@@ -2,7 +2,9 @@
 
 #include <algorithm>
 #include <cmath>
+#include <functional>
 #include <limits>
+#include <map>
 #include <numeric>
 #include <optional>
 #include <span>
@@ -23,6 +25,13 @@ constexpr double kLeastShare = 0.02;
 constexpr double kLeastLeaders = 2;
 // As much processor time as the leadership of an idle region counts for.
 constexpr double kLoadOfLeader = 20;
+
+// When so many regions have to wait for their turn, those behind them are left to a later pass.
+constexpr std::size_t kMostWaiting = 4096;
+
+bool Has(std::span<const Picture::StoreIndex> stores, Picture::StoreIndex store) {
+  return std::ranges::find(stores, store) != stores.end();
+}
 
 double Squares(const std::vector<double>& values) {
   double sum = 0;
@@ -66,7 +75,7 @@ Planner::Planner(const Picture& picture, const std::vector<Order>& under_way, Li
       }));
   wanted_ =
       picture.voters <= staying ? picture.voters : (std::max<std::size_t>(staying, 1) - 1) | 1;
-  double capacity = 0, mib = 0, replicas = 0;
+  double capacity = 0;
   for (const Picture::Store& store : picture.stores) {
     capacity += static_cast<double>(store.capacity_mib);
   }
@@ -76,15 +85,53 @@ Planner::Planner(const Picture& picture, const std::vector<Order>& under_way, Li
     loads_[i].weight = mean > 0 && own > 0 ? own / mean : 1;
     if (MayTake(static_cast<StoreIndex>(i))) targets_.push_back(static_cast<StoreIndex>(i));
   }
-  for (const Picture::Region& region : picture.regions) {
-    for (const StoreIndex store : region.replicas()) loads_[store].mib += SizeOf(region);
+  Survey();
+  for (const Order& order : under_way) Count(order);
+  std::map<std::uint16_t, std::vector<StoreIndex>> by_zone;
+  for (const StoreIndex store : targets_) by_zone[picture.stores[store].zone].push_back(store);
+  for (const auto& [zone, stores] : by_zone) zones_.push_back({.stores = stores, .open = stores});
+  SortZones();
+}
+
+// One walk over all regions, after which healing and zones need look at few.
+void Planner::Survey() {
+  double mib = 0, replicas = 0;
+  for (std::uint32_t i = 0; i < picture_.regions.size(); ++i) {
+    const Picture::Region& region = picture_.regions[i];
+    const double size = SizeOf(region);
+    bool is_sound = region.voters == picture_.voters;
+    bool may_share_zone = false;
+    std::uint64_t zones = 0;  // A bit for each; from 64 zones on several have the same.
+    for (const StoreIndex index : region.replicas()) {
+      const Picture::Store& store = picture_.stores[index];
+      loads_[index].mib += size;
+      is_sound &= store.state == DrawnState::kUp && !store.is_silent;
+      const std::uint64_t zone = std::uint64_t{1} << (store.zone % 64);
+      may_share_zone |= (zones & zone) != 0;
+      zones |= zone;
+    }
     if (region.count > 0) loads_[region.leading()].leaders += WeightOf(region);
-    mib += SizeOf(region) * region.count;
+    mib += size * region.count;
     replicas += region.count;
+    if (may_share_zone && picture_.has_zones) maybe_crowded_.push_back(i);
+    if (is_sound) continue;
+    maybe_wounded_.push_back(i);
     if (LiveVoters(region) * 2 <= region.voters) ++without_quorum_;
   }
   mean_size_ = replicas > 0 ? mib / replicas : kLeastMib;
-  for (const Order& order : under_way) Count(order);
+}
+
+void Planner::SortZones() {
+  const auto rank = [this](StoreIndex store) { return std::pair(loads_[store].level(), store); };
+  for (Zone& zone : zones_) {
+    std::erase_if(zone.open,
+                  [this](StoreIndex store) { return loads_[store].mib_in >= limits_.mib; });
+    if (!std::ranges::is_sorted(zone.open, {}, rank)) std::ranges::sort(zone.open, {}, rank);
+  }
+  std::ranges::sort(zones_, {}, [&](const Zone& zone) {
+    return std::pair(zone.open.empty(),
+                     rank((zone.open.empty() ? zone.stores : zone.open).front()));
+  });
 }
 
 std::size_t Planner::LiveVoters(const Picture::Region& region) const {
@@ -109,6 +156,7 @@ void Planner::Count(const Order& order) {
     loads_[order.to].mib += SizeOf(region);
     loads_[order.to].mib_in += SizeOf(region);
   }
+  SortZones();
 }
 
 std::size_t Planner::Zones(const Picture::Region& region, StoreIndex without,
@@ -120,7 +168,7 @@ std::size_t Planner::Zones(const Picture::Region& region, StoreIndex without,
     const auto end = zones.begin() + static_cast<std::ptrdiff_t>(count);
     if (std::find(zones.begin(), end, zone) == end) zones[count++] = zone;
   };
-  for (const StoreIndex store : region.replicas()) {
+  for (const StoreIndex store : region.replicas().first(region.voters)) {
     if (store != without) add(store);
   }
   if (with != Picture::kNoStore) add(with);
@@ -132,7 +180,7 @@ bool Planner::LosesZone(const Picture::Region& region, StoreIndex from, StoreInd
   const std::uint16_t new_zone = picture_.stores[to].zone;
   if (old_zone == new_zone) return false;
   bool is_old_kept = false, is_new_there = false;
-  for (const StoreIndex store : region.replicas()) {
+  for (const StoreIndex store : region.replicas().first(region.voters)) {
     if (store == from) continue;
     is_old_kept |= picture_.stores[store].zone == old_zone;
     is_new_there |= picture_.stores[store].zone == new_zone;
@@ -140,20 +188,24 @@ bool Planner::LosesZone(const Picture::Region& region, StoreIndex from, StoreInd
   return is_new_there && !is_old_kept;
 }
 
-Picture::StoreIndex Planner::TargetFor(const Picture::Region& region, StoreIndex from) const {
-  StoreIndex best = Picture::kNoStore;
-  std::tuple<std::size_t, bool, double> best_rank = {0, false, 0};
+Planner::Target Planner::TargetFor(const Picture::Region& region, StoreIndex from) const {
   const auto voters = region.replicas().first(region.voters);
-  const auto learners = region.replicas().subspan(region.voters);
-  for (const StoreIndex store : targets_) {
-    if (loads_[store].mib_in >= limits_.mib) continue;
-    if (std::ranges::find(voters, store) != voters.end()) continue;
-    // Who learns has the data already.
-    const bool has_data = std::ranges::find(learners, store) != learners.end();
-    const std::tuple rank(Zones(region, from, store), has_data, -loads_[store].level());
-    if (best != Picture::kNoStore && rank <= best_rank) continue;
-    best = store;
-    best_rank = rank;
+  const auto is_new = [&](StoreIndex store) { return !Has(voters, store); };
+  Target best;
+  for (const Zone& zone : zones_) {
+    const std::size_t zones = Zones(region, from, zone.stores.front());
+    if (zones < best.zones || std::ranges::none_of(zone.stores, is_new)) continue;
+    if (zones > best.zones) best = {.zones = zones};
+    const auto open = std::ranges::find_if(zone.open, is_new);
+    if (open == zone.open.end()) continue;
+    if (best.store == Picture::kNoStore || loads_[*open].level() < loads_[best.store].level()) {
+      best.store = *open;
+    }
+  }
+  // Who learns has the data already.
+  for (const StoreIndex learner : region.replicas().subspan(region.voters)) {
+    const bool has_room = MayTake(learner) && loads_[learner].mib_in < limits_.mib;
+    if (has_room && Zones(region, from, learner) == best.zones) best.store = learner;
   }
   return best;
 }
@@ -209,26 +261,31 @@ std::vector<Order> Planner::Heal() {
     Order order = {};
   };
   std::vector<Wound> wounds;
-  for (std::size_t i = 0; i < picture_.regions.size(); ++i) {
+  for (const std::uint32_t i : maybe_wounded_) {
     const Picture::Region& region = picture_.regions[i];
-    Order order{.region = static_cast<std::uint32_t>(i)};
+    Order order{.region = i};
     if (is_ordered_[i] != 0 || region.is_changing || !Needs(region, &order)) continue;
     wounds.push_back({.may_lose = LiveVoters(region) - region.voters / 2 - 1,
                       .size = region.size_mib,
                       .order = order});
   }
-  std::ranges::sort(wounds, {}, [](const Wound& wound) {
+  // A heap: of what a dead rack leaves, one pass gets to a thousandth.
+  const auto urgency = [](const Wound& wound) {
     return std::tuple(wound.may_lose, wound.size, wound.order.region);
-  });
+  };
+  std::ranges::make_heap(wounds, std::greater(), urgency);
   std::vector<Order> orders;
-  for (Wound& wound : wounds) {
-    const Picture::Region& region = picture_.regions[wound.order.region];
-    if (wound.order.kind != Kind::kRemove) {
-      wound.order.to = TargetFor(region, wound.order.from);
-      if (wound.order.to == Picture::kNoStore) continue;
+  for (std::size_t waiting = 0; !wounds.empty() && waiting < kMostWaiting; wounds.pop_back()) {
+    std::ranges::pop_heap(wounds, std::greater(), urgency);
+    Order& order = wounds.back().order;
+    if (order.kind != Kind::kRemove) {
+      const Target target = TargetFor(picture_.regions[order.region], order.from);
+      order.to = target.store;
+      if (order.to == Picture::kNoStore && target.zones > 0) ++waiting;
+      if (order.to == Picture::kNoStore) continue;
     }
-    Count(wound.order);
-    orders.push_back(wound.order);
+    Count(order);
+    orders.push_back(order);
   }
   return orders;
 }
@@ -261,21 +318,55 @@ double Planner::MeanLeaders() const {
   return loads_.empty() ? 0 : leaders / static_cast<double>(loads_.size());
 }
 
-std::vector<Order> Planner::SpreadReplicas() {
-  const double least = std::max(kLeastRegions * mean_size_, kLeastShare * MeanLevel());
-  const auto is_worth_it = [&](double size, StoreIndex from, StoreIndex to) {
-    const double cost = size * (1 / loads_[from].weight + 1 / loads_[to].weight);
-    return loads_[from].level() - loads_[to].level() > cost + least;
-  };
-  std::vector<StoreIndex> targets;
-  for (const StoreIndex store : targets_) {
-    if (loads_[store].mib_in < limits_.mib) targets.push_back(store);
+std::vector<Order> Planner::SpreadOverZones() {
+  std::vector<Order> orders;
+  if (zones_.size() < 2) return orders;
+  std::size_t waiting = 0;
+  for (const std::uint32_t i : maybe_crowded_) {
+    if (waiting == kMostWaiting) break;
+    const Picture::Region& region = picture_.regions[i];
+    const std::size_t zones = Zones(region, Picture::kNoStore, Picture::kNoStore);
+    if (zones >= std::min<std::size_t>(region.voters, zones_.size())) continue;
+    if (is_ordered_[i] != 0 || region.is_changing || LiveVoters(region) < wanted_) continue;
+    Order order{.kind = Kind::kReplace, .region = i};
+    for (const StoreIndex from : region.replicas().first(region.voters)) {
+      if (from == region.leading() || Zones(region, from, Picture::kNoStore) < zones) continue;
+      if (order.from == Picture::kNoStore || loads_[from].level() > loads_[order.from].level()) {
+        order.from = from;
+      }
+    }
+    order.to = TargetFor(region, order.from).store;
+    if (order.to == Picture::kNoStore) {
+      ++waiting;
+      continue;
+    }
+    Count(order);
+    orders.push_back(order);
   }
-  std::ranges::sort(targets, {}, [this](StoreIndex store) { return loads_[store].level(); });
-  // More would only be looked at in vain: the emptiest are filled first.
-  constexpr std::size_t kTargets = 16;
-  targets.resize(std::min(targets.size(), kTargets));
+  return orders;
+}
 
+Picture::StoreIndex Planner::EmptierStore(const Picture::Region& region, StoreIndex from,
+                                          double threshold) const {
+  const auto is_worth_it = [&](StoreIndex to) {
+    const double cost = SizeOf(region) * (1 / loads_[from].weight + 1 / loads_[to].weight);
+    return loads_[from].level() - loads_[to].level() > cost + threshold;
+  };
+  for (const Zone& zone : zones_) {
+    if (zone.open.empty()) break;
+    if (LosesZone(region, from, zone.open.front())) continue;
+    if (!is_worth_it(zone.open.front())) break;  // Those that follow are fuller.
+    for (const StoreIndex to : zone.open) {
+      if (!is_worth_it(to)) break;
+      if (!Has(region.replicas(), to)) return to;
+    }
+  }
+  return Picture::kNoStore;
+}
+
+std::vector<Order> Planner::LargestToGive(double threshold) const {
+  if (zones_.empty() || zones_.front().open.empty()) return {};
+  const Load& emptiest = loads_[zones_.front().open.front()];
   struct Candidate {
     double size = 0;
     // Regions from this size on are too large to go to anybody. Most stores have none that may go.
@@ -286,41 +377,39 @@ std::vector<Order> Planner::SpreadReplicas() {
   for (std::size_t from = 0; from < best.size(); ++from) {
     const Load& load = loads_[from];
     if (load.mib_out >= limits_.mib || !IsLive(static_cast<StoreIndex>(from))) continue;
-    for (const StoreIndex to : targets) {
-      const double most =
-          (load.level() - loads_[to].level() - least) / (1 / load.weight + 1 / loads_[to].weight);
-      best[from].too_large = std::max(best[from].too_large, most);
-    }
+    best[from].too_large =
+        (load.level() - emptiest.level() - threshold) / (1 / load.weight + 1 / emptiest.weight);
   }
-  for (std::size_t i = 0; i < picture_.regions.size() && !targets.empty(); ++i) {
+  for (std::size_t i = 0; i < picture_.regions.size(); ++i) {
     const Picture::Region& region = picture_.regions[i];
     if (is_ordered_[i] != 0 || region.is_changing || region.voters < wanted_) continue;
     const double size = SizeOf(region);
     for (const StoreIndex from : region.replicas().first(region.voters)) {
       if (size <= best[from].size || size >= best[from].too_large) continue;
       if (from == region.leading() && region.voters > 1) continue;
-      for (const StoreIndex to : targets) {
-        if (!is_worth_it(size, from, to)) break;  // Those that follow are fuller.
-        if (std::ranges::find(region.replicas(), to) != region.replicas().end()) continue;
-        if (LosesZone(region, from, to)) continue;
-        best[from].size = size;
-        best[from].order = {.kind = Kind::kReplace,
-                            .region = static_cast<std::uint32_t>(i),
-                            .from = from,
-                            .to = to};
-        break;
-      }
+      if (EmptierStore(region, from, threshold) == Picture::kNoStore) continue;
+      best[from].size = size;
+      best[from].order = {
+          .kind = Kind::kReplace, .region = static_cast<std::uint32_t>(i), .from = from};
     }
   }
-  std::erase_if(best, [](const Candidate& move) { return move.size == 0; });
-  std::ranges::sort(best, std::greater(),
-                    [this](const Candidate& move) { return loads_[move.order.from].level(); });
   std::vector<Order> orders;
-  for (const Candidate& move : best) {
-    const Order& order = move.order;
-    // The ones before may have changed that.
-    if (is_ordered_[order.region] != 0 || loads_[order.to].mib_in >= limits_.mib) continue;
-    if (!is_worth_it(move.size, order.from, order.to)) continue;
+  for (const Candidate& candidate : best) {
+    if (candidate.size > 0) orders.push_back(candidate.order);
+  }
+  std::ranges::stable_sort(orders, std::greater(),
+                           [this](const Order& order) { return loads_[order.from].level(); });
+  return orders;
+}
+
+std::vector<Order> Planner::SpreadReplicas() {
+  const double threshold = std::max(kLeastRegions * mean_size_, kLeastShare * MeanLevel());
+  std::vector<Order> orders;
+  for (Order& order : LargestToGive(threshold)) {
+    if (is_ordered_[order.region] != 0) continue;
+    // The ones before may have filled the store that was the emptiest.
+    order.to = EmptierStore(picture_.regions[order.region], order.from, threshold);
+    if (order.to == Picture::kNoStore) continue;
     Count(order);
     orders.push_back(order);
   }

@@ -33,6 +33,9 @@ class Planner {
   // have: first where the fewest may still be lost, small regions before large ones. Does nothing
   // for a region without a quorum.
   std::vector<Order> Heal();
+  // Moves replicas that share a zone to one that has none of their region. No other move takes a
+  // zone from a region while a store there can keep it, so this ends, too.
+  std::vector<Order> SpreadOverZones();
   std::vector<Order> SpreadReplicas();
   std::vector<Order> SpreadLeaders();
 
@@ -63,6 +66,16 @@ class Planner {
     double level() const { return mib / weight; }
   };
 
+  // Its stores that may take replicas.
+  struct Zone {
+    std::vector<StoreIndex> stores = {};
+    std::vector<StoreIndex> open = {};  // Below their limit; the emptiest first.
+  };
+  struct Target {
+    std::size_t zones = 0;  // That the region is in then; zero: no store may have it.
+    StoreIndex store = Picture::kNoStore;  // kNoStore: none has room now.
+  };
+
   static double SizeOf(const Picture::Region& region);
   static double WeightOf(const Picture::Region& region);
   bool IsLive(StoreIndex store) const;
@@ -73,8 +86,15 @@ class Planner {
   std::size_t Zones(const Picture::Region& region, StoreIndex without, StoreIndex with) const;
   // Whether it is in fewer when one replica moves.
   bool LosesZone(const Picture::Region& region, StoreIndex from, StoreIndex to) const;
-  // The best place for another replica, or for that of `from`; kNoStore: there is none.
-  StoreIndex TargetFor(const Picture::Region& region, StoreIndex from) const;
+  // The best place for another replica, or for that of `from`. A region waits for its turn in the
+  // right zone: in a wrong one it would have to be copied again.
+  Target TargetFor(const Picture::Region& region, StoreIndex from) const;
+  // A store that is so much emptier than `from` that the move lowers the potential; or kNoStore.
+  StoreIndex EmptierStore(const Picture::Region& region, StoreIndex from, double threshold) const;
+  // For each store the largest region that it could give to an emptier one; the fullest first.
+  std::vector<Order> LargestToGive(double threshold) const;
+  void Survey();
+  void SortZones();
   bool Needs(const Picture::Region& region, Order* order) const;
   void Count(const Order& order);
   double MeanLevel() const;
@@ -86,8 +106,11 @@ class Planner {
   // Voters of each region, as far as there are stores for them. An even number would not survive
   // more, and so is none to begin with.
   std::size_t wanted_ = 0;
-  std::vector<char> is_ordered_;  // By region.
+  std::vector<char> is_ordered_;              // By region.
+  std::vector<std::uint32_t> maybe_wounded_;  // Regions, as the next.
+  std::vector<std::uint32_t> maybe_crowded_;
   std::vector<StoreIndex> targets_;
+  std::vector<Zone> zones_;  // That with the emptiest open store first.
   double mean_size_ = 0;
   std::size_t without_quorum_ = 0;
 };

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <map>
+#include <set>
 #include <vector>
 
 #include "placement/testing/planned_world.h"
@@ -51,8 +52,8 @@ TEST_P(PlannerTest, ANewStoreGetsItsShareAndLittleElseMoves) {
   world_.moved_mib = 0;
   Join(1);
   Settle();
+  EXPECT_LT(world_.Spread(), 0.05);
   // Each region has one replica in each of three zones, and one of them has a store more now.
-  EXPECT_LT(world_.Spread(), 0.09);
   const double share = 1.0 * kRegions * kSize / (kStores / 3 + 1);
   EXPECT_LT(world_.moved_mib, 1.1 * share);
   EXPECT_GT(world_.moved_mib, 0.8 * share);
@@ -73,6 +74,35 @@ TEST_P(PlannerTest, WhatADeadStoreHadIsMadeAnew) {
   Settle();
   EXPECT_EQ(world_.CountWounded(), 0u);
   EXPECT_LT(world_.Spread(), 0.06);
+}
+
+TEST_P(PlannerTest, HealingWaitsForRoomInTheRightZone) {
+  world_.picture.stores[7].state = DrawnStoreState::kDead;
+  const std::vector<Order> orders = Planner(world_.picture, {}).Heal();
+  ASSERT_FALSE(orders.empty());
+  for (const Order& order : orders) {
+    EXPECT_EQ(world_.picture.stores[order.to].zone, world_.picture.stores[7].zone);
+  }
+}
+
+TEST_P(PlannerTest, ReplicasThatShareAZoneMoveApart) {
+  for (std::size_t i = 0; i < kStores; ++i) {
+    world_.picture.stores[i].zone = static_cast<std::uint16_t>(i / (kStores / 3));
+  }
+  ASSERT_GT(world_.CountCrowded(), kRegions / 2);
+  world_.picture.has_zones = false;
+  EXPECT_THAT(Planner(world_.picture, {}).SpreadOverZones(), IsEmpty());
+  world_.picture.has_zones = true;
+  Settle();
+  EXPECT_EQ(world_.CountCrowded(), 0u);
+}
+
+TEST_P(PlannerTest, ManyNewStoresFillAtOnce) {
+  Settle();
+  Join(12);
+  std::set<Picture::StoreIndex> targets;
+  for (const Order& order : Planner(world_.picture, {}).SpreadReplicas()) targets.insert(order.to);
+  EXPECT_EQ(targets.size(), 12u);
 }
 
 TEST_P(PlannerTest, AStoreThatLeavesIsEmptied) {

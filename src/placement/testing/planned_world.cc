@@ -2,6 +2,8 @@
 
 #include <algorithm>
 #include <cmath>
+#include <map>
+#include <set>
 #include <utility>
 
 namespace rutile::placement {
@@ -31,8 +33,8 @@ PlannedWorld::PlannedWorld(std::uint64_t seed, std::size_t stores, std::size_t r
     region.count = region.voters = 3;
     region.leader = static_cast<std::uint8_t>(random_.Below(3));
     // One in each zone.
-    const std::uint64_t a_zone = std::max<std::uint64_t>(stores / 3, 1);
     for (std::size_t i = 0; i < 3; ++i) {
+      const std::uint64_t a_zone = (stores + 2 - i) / 3;
       region.stores[i] = static_cast<StoreIndex>(3 * random_.Below(a_zone) + i);
     }
   }
@@ -50,6 +52,15 @@ std::size_t PlannedWorld::CountWounded() const {
         return std::ranges::any_of(region.replicas(), [this](StoreIndex store) {
           return picture.stores[store].state == Picture::Store::State::kDead;
         });
+      }));
+}
+
+std::size_t PlannedWorld::CountCrowded() const {
+  return static_cast<std::size_t>(
+      std::ranges::count_if(picture.regions, [this](const Picture::Region& region) {
+        std::set<std::uint16_t> zones;
+        for (const StoreIndex store : region.replicas()) zones.insert(picture.stores[store].zone);
+        return zones.size() < region.count;
       }));
 }
 
@@ -89,7 +100,9 @@ void PlannedWorld::Begin(const std::vector<Order>& orders) {
   for (const Order& order : orders) {
     const bool copies = order.kind == Kind::kAdd || order.kind == Kind::kReplace;
     const std::size_t left = copies ? 1 + picture.regions[order.region].size_mib / kMibPerStep : 1;
-    running_.push_back({.order = order, .left = left});
+    // Some are heard of up to a minute after their end.
+    const std::size_t late = random_.OneIn(10) ? random_.Below(7) : 0;
+    running_.push_back({.order = order, .left = left + late});
   }
 }
 
@@ -106,6 +119,7 @@ void PlannedWorld::Step() {
   std::erase_if(running_, [](const Running& one) { return one.left == 0; });
   Planner planner(picture, under_way);
   Begin(planner.Heal());
+  Begin(planner.SpreadOverZones());
   const double replicas = planner.ReplicaPotential();
   const std::vector<Order> moves = planner.SpreadReplicas();
   if (!moves.empty() && planner.ReplicaPotential() >= replicas) {
@@ -143,16 +157,19 @@ double PlannedWorld::Spread() const {
   for (const Picture::Region& region : picture.regions) {
     for (const StoreIndex store : region.replicas()) mib[store] += region.size_mib;
   }
-  double capacity = 0, all = 0;
+  std::map<std::uint16_t, double> capacity, all;  // By zone.
   for (std::size_t i = 0; i < mib.size(); ++i) {
-    if (picture.stores[i].state != Picture::Store::State::kUp) continue;
-    capacity += static_cast<double>(picture.stores[i].capacity_mib);
-    all += mib[i];
+    const Picture::Store& store = picture.stores[i];
+    if (store.state != Picture::Store::State::kUp) continue;
+    capacity[store.zone] += static_cast<double>(store.capacity_mib);
+    all[store.zone] += mib[i];
   }
   double most = 0;
   for (std::size_t i = 0; i < mib.size(); ++i) {
-    if (picture.stores[i].state != Picture::Store::State::kUp) continue;
-    const double share = all * static_cast<double>(picture.stores[i].capacity_mib) / capacity;
+    const Picture::Store& store = picture.stores[i];
+    if (store.state != Picture::Store::State::kUp) continue;
+    const double share =
+        all[store.zone] * static_cast<double>(store.capacity_mib) / capacity[store.zone];
     most = std::max(most, std::abs(mib[i] - share) / share);
   }
   return most;

@@ -31,7 +31,9 @@ class PlannedWorld {
   std::size_t under_way() const { return running_.size(); }
   // How many regions lack a voter that lives.
   std::size_t CountWounded() const;
-  // The most that a store is above or below its share, in parts of the mean.
+  // How many have two replicas in one zone.
+  std::size_t CountCrowded() const;
+  // The most that a store is above or below its share of its zone, in parts of that share.
   double Spread() const;
   double LeaderSpread() const;
 
