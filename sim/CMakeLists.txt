@@ -31,7 +31,7 @@ rutile_library(sim
   SOURCES bit_rot.cc client_network.cc cluster.cc cluster_nodes.cc compactions.cc fault_script.cc garbage_workload.cc history.cc linearizability.cc minimize.cc monitor.cc
           named_options.cc nemesis.cc notice_judge.cc operator.cc options.cc register_workload.cc run_file.cc oracle.cc simulation.cc
           simulation_picture.cc snapshot_isolation.cc splits.cc timestamp_workload.cc transaction_records.cc transaction_workload.cc turnover.cc
-          scenario_cluster.cc scenario_cluster_nodes.cc scenario_cluster_regions.cc scenario_cluster_verbs.cc scenario_core.cc scenario_core_conditions.cc
+          scenario_cluster.cc scenario_cluster_nodes.cc scenario_cluster_regions.cc scenario_cluster_scale.cc scenario_cluster_verbs.cc scenario_core.cc scenario_core_conditions.cc
           scenario_core_faults.cc scenario_core_members.cc scenario_core_verbs.cc scenario_level.cc scenario_run.cc
           scenario_text.cc scenario_twin.cc scenario_words.cc
   DEPS base codec env raft raft_testing wal engine mvcc store kv placement client node rpc_services sim_oracle

@@ -95,7 +95,7 @@ void RegisterWorkload::Begin(Client& client) {
   ++under_way_;
   client.is_calling = true;
   if (random_.Below(100) < options_.fresh_percent) return BeginFresh(client);
-  client.key = "key-" + std::to_string(random_.Below(options_.keys));
+  client.key = "key-" + std::to_string(first_key_ + random_.Below(options_.keys));
   client.call = {.client = client.index, .invoked = world_.Now()};
   RegisterCall& call = client.call;
   if (random_.Below(100) < options_.read_percent) {

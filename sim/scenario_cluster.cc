@@ -18,6 +18,7 @@ ClusterLevel::ClusterLevel() {
   AddClusterVerbs();
   AddRegionVerbs();
   AddNodeVerbs();
+  AddScaleVerbs();
   AddClientVerbs();
   AddNetworkVerbs();
   AddDiskVerbs();
@@ -42,7 +43,7 @@ Status ClusterLevel::Open() {
   }
   world_ = std::make_unique<World>(seed_);
   cluster_ = std::make_unique<Cluster>(*world_, options_);
-  monitor_ = std::make_unique<Monitor>(*world_, *cluster_, Milliseconds(20));
+  monitor_ = std::make_unique<Monitor>(*world_, *cluster_, look_every_);
   if (recorder_ != nullptr) BeginRecording();
   for (std::size_t i = 0; i < nodes().size(); ++i) cluster_->Start(i);
   monitor_->Start();
@@ -277,12 +278,13 @@ Status ClusterLevel::Converge() {
       RUTILE_RETURN_IF_ERROR(Start(node, false));
     }
   }
+  RUTILE_RETURN_IF_ERROR(EndHeat());
   const Duration limit = world_->Now() + Seconds(60);
   while (!monitor_->HasConverged(Away()) && Violation().empty()) {
     if (world_->Now() > limit) {
       return Failure("T1: all faults are over, and replicas differ: " + monitor_->Describe());
     }
-    world_->RunFor(Milliseconds(50));
+    world_->RunFor(std::max(look_every_ / 10, Milliseconds(50)));
   }
   std::map<std::string, std::vector<RegisterCall>> history;
   for (const auto& call : calls_) {

@@ -15,6 +15,7 @@
 #include "sim/linearizability.h"
 #include "sim/monitor.h"
 #include "sim/scenario_level.h"
+#include "sim/workload.h"
 
 namespace rutile::sim {
 
@@ -56,6 +57,7 @@ class ClusterLevel final : public ScenarioLevel {
   void AddClusterVerbs();
   void AddRegionVerbs();
   void AddNodeVerbs();
+  void AddScaleVerbs();
   void AddClientVerbs();
   void AddNetworkVerbs();
   void AddDiskVerbs();
@@ -112,7 +114,15 @@ class ClusterLevel final : public ScenarioLevel {
   Status Add(std::size_t node, const std::string& key);
   Status Remove(std::size_t node, const std::string& key);
 
+  // --- Of clusters that are too large to speak of each region (scenario_cluster_scale.cc).
+  Status SplitInto(std::uint64_t regions);
+  void Heat(std::uint64_t region);
+  Status Settle(Duration within);
+  Status Rest(Duration span);
+  Status EndHeat();
+
   std::uint64_t seed_ = 1;
+  Duration look_every_ = Milliseconds(20);  // The monitor does.
   Cluster::Options options_;
   std::string story_;
   TimelineRecorder* recorder_ = nullptr;
@@ -124,6 +134,7 @@ class ClusterLevel final : public ScenarioLevel {
   std::unique_ptr<World> world_;
   std::unique_ptr<Cluster> cluster_;
   std::unique_ptr<Monitor> monitor_;
+  std::unique_ptr<RegisterWorkload> hot_spot_;
 };
 
 }  // namespace rutile::sim

@@ -46,7 +46,12 @@ Status ClusterLevel::ReadOption(ScenarioWords& words) {
   if (words.Take("founders")) return ReadNumber(words, 1, &options_.founders);
   if (words.Take("replicas")) return ReadNumber(words, 1, &options_.replicas);
   if (words.Take("balance")) return ReadBalance(words);
-  if (words.Take("no-lease")) {
+  if (words.Take("look-every")) {
+    RUTILE_ASSIGN_OR_RETURN(look_every_, words.Span());
+    look_every_ = std::max(look_every_, Milliseconds(1));
+  } else if (words.Take("quiet")) {
+    replica.quiet_groups = true;
+  } else if (words.Take("no-lease")) {
     replica.lease_reads = false;
   } else if (words.Take("apply-when-durable")) {
     replica.apply_before_durable = false;
@@ -55,23 +60,26 @@ Status ClusterLevel::ReadOption(ScenarioWords& words) {
   } else {
     return words.Expected(
         "seed N, no-lease, apply-when-durable, one-entry-messages, window N, segment-bytes N, "
-        "max-segments N, keep-entries N, snapshot-part-bytes N, founders N, replicas N or balance "
+        "max-segments N, keep-entries N, snapshot-part-bytes N, founders N, replicas N, quiet, "
+        "look-every SPAN or balance "
         "dead-after SPAN");
   }
   return {};
 }
 
 void ClusterLevel::AddClusterVerbs() {
-  AddVerb("cluster", "NODES [OPTION...]",
-          "names the nodes (capital letters) and starts them. Options: seed N, no-lease, "
-          "apply-when-durable, one-entry-messages, window N, segment-bytes N, max-segments N, "
-          "keep-entries N, snapshot-part-bytes N, founders N (the others join), replicas N, and "
-          "balance dead-after SPAN (the cluster puts itself in order)",
-          [this](ScenarioWords& words) -> Result<ScenarioAction> {
-            RUTILE_RETURN_IF_ERROR(NameNodes(words));
-            while (!words.done()) RUTILE_RETURN_IF_ERROR(ReadOption(words));
-            return ScenarioDo([] {});
-          });
+  AddVerb(
+      "cluster", "NODES [OPTION...]",
+      "names the nodes (capital letters, or N1..50) and starts them. Options: seed N, no-lease, "
+      "apply-when-durable, one-entry-messages, window N, segment-bytes N, max-segments N, "
+      "keep-entries N, snapshot-part-bytes N, founders N (the others join), replicas N, quiet "
+      "(idle regions sleep), look-every SPAN (for violations), and "
+      "balance dead-after SPAN (the cluster puts itself in order)",
+      [this](ScenarioWords& words) -> Result<ScenarioAction> {
+        RUTILE_RETURN_IF_ERROR(NameNodes(words));
+        while (!words.done()) RUTILE_RETURN_IF_ERROR(ReadOption(words));
+        return ScenarioDo([] {});
+      });
 }
 
 void ClusterLevel::AddClientVerbs() {

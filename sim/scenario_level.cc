@@ -7,6 +7,20 @@
 namespace rutile::sim {
 namespace {
 
+// "A", or "N1..50" for N1, N2 and so on. None if the word is something else.
+std::vector<std::string> NodeNames(std::string_view word) {
+  constexpr std::string_view kFromOne = "1..";
+  constexpr std::uint64_t kMostNodes = 100;
+  if (word.empty() || word[0] < 'A' || word[0] > 'Z') return {};
+  if (word.size() == 1) return {std::string(word)};
+  if (!word.substr(1).starts_with(kFromOne)) return {};
+  const Result<std::uint64_t> last = ParseScenarioNumber(word.substr(1 + kFromOne.size()));
+  if (!last.ok() || last.value() > kMostNodes) return {};
+  std::vector<std::string> names;
+  for (std::uint64_t i = 1; i <= last.value(); ++i) names.push_back(word[0] + std::to_string(i));
+  return names;
+}
+
 constexpr std::array<std::string_view, 6> kOperators = {"=", "!=", "<", "<=", ">", ">="};
 
 std::string Show(const ScenarioValue& value) {
@@ -91,16 +105,14 @@ Result<ScenarioAction> ScenarioLevel::Compile(const ScenarioLine& line) {
 
 Status ScenarioLevel::NameNodes(ScenarioWords& words) {
   if (!nodes_.empty()) return {Code::kInvalidArgument, "there is a cluster already"};
-  const auto is_name = [](std::string_view word) {
-    return word.size() == 1 && word[0] >= 'A' && word[0] <= 'Z';
-  };
-  while (is_name(words.Peek())) {
-    const std::string name(words.Peek());
-    if (std::find(nodes_.begin(), nodes_.end(), name) != nodes_.end()) {
-      return {Code::kInvalidArgument, "two nodes are called '" + name + "'"};
+  for (auto names = NodeNames(words.Peek()); !names.empty(); names = NodeNames(words.Peek())) {
+    for (const std::string& name : names) {
+      if (std::find(nodes_.begin(), nodes_.end(), name) != nodes_.end()) {
+        return {Code::kInvalidArgument, "two nodes are called '" + name + "'"};
+      }
+      nodes_.push_back(name);
     }
-    nodes_.push_back(name);
-    words.Take(name);
+    words.Take(words.Peek());
   }
   return nodes_.empty() ? words.Expected("nodes, each a capital letter") : Status();
 }

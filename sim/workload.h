@@ -49,6 +49,8 @@ class RegisterWorkload {
   // From now on clients wait for their turn: where a cluster is slow by nature, those that ask
   // again before it has come outrun it for ever.
   void CalmDown() { is_calm_ = true; }
+  // From now on the keys are "key-FIRST" and those with the next numbers.
+  void MoveTo(std::uint64_t first) { first_key_ = first; }
   // Calls under way are finished or time out; none begins.
   void Stop() { stopped_ = true; }
   bool is_idle() const { return under_way_ == 0; }
@@ -96,6 +98,7 @@ class RegisterWorkload {
   std::map<std::string, std::string> acknowledged_;
   std::vector<std::string> problems_;
   std::string last_failure_;
+  std::uint64_t first_key_ = 0;
   std::uint64_t next_value_ = 1;
   std::uint64_t completed_ = 0;
   std::size_t under_way_ = 0;
