@@ -37,6 +37,12 @@ std::vector<std::size_t> ClusterLevel::AllNodes() const {
 
 Status ClusterLevel::Open() {
   if (cluster_ != nullptr) return {};
+  constexpr std::size_t kMostFounders = 7;
+  const std::size_t founders = options_.founders == 0 ? nodes().size() : options_.founders;
+  if (founders > std::min(kMostFounders, nodes().size()) || options_.replicas > founders) {
+    return Failure(
+        "a cluster begins with at most 7 of its nodes, and no fewer than replicas: say founders N");
+  }
   options_.machines.resize(nodes().size());
   for (Machine::Options& machine : options_.machines) {
     machine.disk.sync = {Microseconds(300), Milliseconds(2)};

@@ -91,6 +91,7 @@ class ClusterLevel final : public ScenarioLevel {
   std::vector<std::size_t> AllNodes() const;
 
   // --- Of nodes that come and go (scenario_cluster_nodes.cc).
+  Status Join(std::size_t node);
   Status ReadBalance(ScenarioWords& words);
   // Of a statement that waits for something.
   Duration Patience() const;

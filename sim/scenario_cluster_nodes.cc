@@ -15,11 +15,16 @@ void ClusterLevel::AddNodeVerbs() {
   AddVerb("join", "NODE", "a node that is no founder joins the cluster, and is up when this ends",
           [this](ScenarioWords& words) -> Result<ScenarioAction> {
             RUTILE_ASSIGN_OR_RETURN(const std::size_t node, words.Node());
+            return ScenarioDo([=, this] { return Join(node); });
+          });
+  AddVerb("join-up-to", "NODE", "all nodes from the last founder up to that one join",
+          [this](ScenarioWords& words) -> Result<ScenarioAction> {
+            RUTILE_ASSIGN_OR_RETURN(const std::size_t last, words.Node());
             return ScenarioDo([=, this]() -> Status {
-              cluster_->Join(node - 1);
-              const auto is_up = [&] { return cluster_->is_up(node - 1); };
-              if (world_->RunUntil(is_up, Patience())) return {};
-              return Failure(NameOf(node) + " cannot join");
+              for (std::size_t node = cluster_->founders() + 1; node <= last; ++node) {
+                RUTILE_RETURN_IF_ERROR(Join(node));
+              }
+              return {};
             });
           });
   const std::pair<const char*, StoreState> kOrders[] = {{"drain", StoreState::kDraining},
@@ -35,6 +40,13 @@ void ClusterLevel::AddNodeVerbs() {
               return ScenarioDo([=, this] { cluster_->SetState(node - 1, state); });
             });
   }
+}
+
+Status ClusterLevel::Join(std::size_t node) {
+  cluster_->Join(node - 1);
+  const auto is_up = [&] { return cluster_->is_up(node - 1); };
+  if (world_->RunUntil(is_up, Patience())) return {};
+  return Failure(NameOf(node) + " cannot join");
 }
 
 Status ClusterLevel::ReadBalance(ScenarioWords& words) {
