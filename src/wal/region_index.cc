@@ -116,7 +116,10 @@ Status LogIndex::ApplyAppend(RegionIndex& region, bool fresh, const Item& item,
       return Contradiction(item, "it follows " + ToString(item.prev) +
                                      ", the entry there is of term " + ToString(*term));
     }
-    Drop(region, SplitAfter(region, item.prev.index), region.pieces.end());
+    // Most appends cut and compact nothing, and with many regions each search misses the cache.
+    if (item.prev.index < region.last.index) {
+      Drop(region, SplitAfter(region, item.prev.index), region.pieces.end());
+    }
     region.last = item.prev;
   }
   Insert(region, region.pieces.end(), pieces);
@@ -130,6 +133,7 @@ Status LogIndex::ApplyAppend(RegionIndex& region, bool fresh, const Item& item,
     return Contradiction(item, "its base is " + ToString(item.base) +
                                    ", the entry there is of term " + ToString(*base_term));
   }
+  if (item.base == region.base) return Status();
   // Before begin() is asked for: the first piece may become two.
   const auto rest = SplitAfter(region, item.base.index);
   Drop(region, region.pieces.begin(), rest);
