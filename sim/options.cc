@@ -228,7 +228,7 @@ SimulationOptions DrawOptions(std::uint64_t seed, std::function<void(const std::
   options.buggify_percent = OneOf<std::uint64_t>(random, {0, 25, 50});
   DrawMoves(seed, &options);
   DrawTurnover(seed, &options);
-  options.cluster.replica.quiet_groups = SeededRandom(seed ^ 0x5133Bu).OneIn(2);  // Likewise.
+  options.cluster.replica.quiet_groups = !SeededRandom(seed ^ 0x5133Bu).OneIn(4);  // Likewise.
   DrawTransactions(seed, &options.transactions);
   DrawMemoryLocks(seed, &options.cluster.memory_locks);
   DrawGarbage(seed, &options);

@@ -49,8 +49,8 @@ Status ClusterLevel::ReadOption(ScenarioWords& words) {
   if (words.Take("look-every")) {
     RUTILE_ASSIGN_OR_RETURN(look_every_, words.Span());
     look_every_ = std::max(look_every_, Milliseconds(1));
-  } else if (words.Take("quiet")) {
-    replica.quiet_groups = true;
+  } else if (words.Take("awake")) {
+    replica.quiet_groups = false;
   } else if (words.Take("no-lease")) {
     replica.lease_reads = false;
   } else if (words.Take("apply-when-durable")) {
@@ -60,7 +60,7 @@ Status ClusterLevel::ReadOption(ScenarioWords& words) {
   } else {
     return words.Expected(
         "seed N, no-lease, apply-when-durable, one-entry-messages, window N, segment-bytes N, "
-        "max-segments N, keep-entries N, snapshot-part-bytes N, founders N, replicas N, quiet, "
+        "max-segments N, keep-entries N, snapshot-part-bytes N, founders N, replicas N, awake, "
         "look-every SPAN or balance "
         "dead-after SPAN");
   }
@@ -72,8 +72,8 @@ void ClusterLevel::AddClusterVerbs() {
       "cluster", "NODES [OPTION...]",
       "names the nodes (capital letters, or N1..50) and starts them. Options: seed N, no-lease, "
       "apply-when-durable, one-entry-messages, window N, segment-bytes N, max-segments N, "
-      "keep-entries N, snapshot-part-bytes N, founders N (the others join), replicas N, quiet "
-      "(idle regions sleep), look-every SPAN (for violations), and "
+      "keep-entries N, snapshot-part-bytes N, founders N (the others join), replicas N, awake "
+      "(idle regions do not sleep), look-every SPAN (for violations), and "
       "balance dead-after SPAN (the cluster puts itself in order)",
       [this](ScenarioWords& words) -> Result<ScenarioAction> {
         RUTILE_RETURN_IF_ERROR(NameNodes(words));

@@ -2,7 +2,7 @@
 // with many takes to start.
 //
 //   rutile_regions_bench DIRECTORY [--regions 1,16,256,4096] [--seconds S] [--rounds N]
-//                        [--concurrency C] [--bytes B] [--log-streams N] [--quiet]
+//                        [--concurrency C] [--bytes B] [--log-streams N] [--awake]
 //   rutile_regions_bench DIRECTORY --start 10000
 //
 // Three stores in one process, without placement, clients or a network. Each of C writers has one
@@ -36,6 +36,9 @@
 namespace rutile::bench {
 namespace {
 
+// In all regions together: the engine has the same work however many they are.
+constexpr std::uint64_t kKeys = 100'000;
+
 using SteadyClock = std::chrono::steady_clock;
 
 struct Flags {
@@ -46,7 +49,7 @@ struct Flags {
   std::size_t concurrency = 256;
   std::size_t bytes = 256;
   std::size_t log_streams = 1;
-  bool quiet = false;
+  bool quiet = true;
   std::uint64_t start = 0;
 };
 
@@ -107,7 +110,8 @@ class Load {
     store::Command command;
     command.mutations.push_back(
         {.kind = store::Mutation::Kind::kPut,
-         .key = StoreGroup::KeyOf(region) + std::to_string(writer.random.Below(10'000)),
+         .key = StoreGroup::KeyOf(region) +
+                std::to_string(writer.random.Below(kKeys / group_.regions() + 1)),
          .value = writer.value});
     writer.begun = SteadyClock::now();
     leader->Write({.region = StoreGroup::IdOf(region)}, std::move(command),
@@ -230,7 +234,7 @@ int main(int argc, char** argv) {
   app.add_option("--bytes", flags.bytes, "Of a value")->capture_default_str();
   app.add_option("--log-streams", flags.log_streams, "As of `rutile serve`")
       ->check(CLI::Range(1, 16));
-  app.add_flag("--quiet", flags.quiet, "Regions with nothing to do send nothing");
+  app.add_flag("--quiet,!--awake", flags.quiet, "Regions with nothing to do send nothing");
   app.add_option("--start", flags.start, "Measure the start of a node with so many regions instead")
       ->check(CLI::Range(1, 100'000));
   CLI11_PARSE(app, argc, argv);

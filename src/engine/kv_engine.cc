@@ -32,6 +32,11 @@ void WriteBatch::DeleteRange(Family family, std::string begin, std::string end) 
   changes_.push_back({Kind::kDeleteRange, family, std::move(begin), std::move(end)});
 }
 
+void WriteBatch::Append(WriteBatch later) {
+  size_bytes_ += later.size_bytes_;
+  for (Change& change : later.changes_) changes_.push_back(std::move(change));
+}
+
 void WriteBatch::Clear() {
   changes_.clear();
   size_bytes_ = 0;

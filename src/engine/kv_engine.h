@@ -43,6 +43,7 @@ class WriteBatch {
   void Delete(Family family, std::string key);
   // Deletes [begin, end). An empty `end` means the end of the family.
   void DeleteRange(Family family, std::string begin, std::string end);
+  void Append(WriteBatch later);
 
   const std::vector<Change>& changes() const { return changes_; }
   bool empty() const { return changes_.empty(); }

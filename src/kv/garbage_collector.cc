@@ -39,6 +39,10 @@ void GarbageCollector::Hear() {
 
 void GarbageCollector::Look() {
   Hear();
+  const std::pair seen(safe_point_, safe_point_.IsZero() ? 0 : parts_.store.changes());
+  if (std::exchange(seen_, seen) == seen && totals().waiting == 0) {
+    return parts_.executor.PostAfter(options_.interval, [this] { Look(); });
+  }
   std::size_t waiting = 0;
   std::uint64_t unchanged = 0;
   std::map<RegionId, Done> done;

@@ -107,6 +107,8 @@ class GarbageCollector {
   mvcc::Timestamp safe_point_;
   std::deque<Heard>
       heard_;  // That do not count yet; rising. One for each look of the notice's time.
+  // That, and Store::changes(): while both stay, another look at all regions finds nothing new.
+  std::pair<mvcc::Timestamp, std::uint64_t> seen_ = {};
   std::deque<RegionId> found_;
   // What this store has collected in each region that is here.
   std::map<RegionId, Done> done_;

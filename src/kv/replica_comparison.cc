@@ -28,15 +28,17 @@ void ReplicaComparison::Step() {
   parts_.executor.PostAfter(options_.interval, [this] { Step(); });
   if (round_ && parts_.clock.Now() < round_->until) return;
   if (round_) Judge();  // By those who have answered.
-  std::vector<store::GateState> led = parts_.store.Gates();
-  std::erase_if(led, [](const store::GateState& gate) {
-    return !gate.is_leader || gate.region->peers.size() < 2;
-  });
-  if (led.empty()) return;
-  const auto next = std::find_if(led.begin(), led.end(), [&](const store::GateState& gate) {
-    return gate.region->id > last_ || (gate.region->id == last_ && passes_[last_].is_suspicious());
-  });
-  Begin(next == led.end() ? led.front() : *next);
+  constexpr std::size_t kLookAt = 64;
+  const auto pass = passes_.find(last_);
+  const bool again = pass != passes_.end() && pass->second.is_suspicious();
+  std::vector<store::GateState> gates =
+      parts_.store.Gates(RegionId(last_.value() - (again ? 1 : 0)), kLookAt);
+  // Behind the last one comes the first.
+  std::ranges::move(parts_.store.Gates({}, kLookAt - gates.size()), std::back_inserter(gates));
+  for (const store::GateState& gate : gates) {
+    if (gate.is_leader && gate.region->peers.size() > 1) return Begin(gate);
+  }
+  if (!gates.empty()) last_ = gates.back().region->id;
 }
 
 void ReplicaComparison::Begin(const store::GateState& gate) {

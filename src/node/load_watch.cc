@@ -52,24 +52,20 @@ void LoadWatch::Look() {
 void LoadWatch::TellRegions() {
   constexpr auto kSeconds = static_cast<std::uint64_t>(kEvery / Seconds(1));
   constexpr std::uint64_t kWeight = 8;  // Of what is known already, and one more of what is new.
-  const std::map<RegionId, std::uint64_t> requests = parts_.store.RequestsSoFar();
-  std::map<RegionId, Region> now;
+  std::map<RegionId, std::uint64_t> requests = parts_.store.TakeRequests();
+  for (const auto& [id, a_second] : a_second_) requests.try_emplace(id, 0);
+  std::map<RegionId, std::uint32_t> busy;
   placement::Placement::RegionNumbers told;
-  for (const store::GateState& gate : parts_.store.Gates()) {
-    const RegionId id = gate.region->id;
-    const auto counted = requests.find(id);
-    if (!gate.is_leader || id < store::kFirstUserRegion || counted == requests.end()) continue;
-    const auto known = regions_.find(id);
-    const Region before =
-        known == regions_.end() ? Region{.requests = counted->second} : known->second;
-    // Where the replica is another one by now it counts from the beginning.
-    const std::uint64_t latest =
-        (counted->second - std::min(before.requests, counted->second)) / kSeconds;
-    const std::uint64_t smooth = (before.a_second * (kWeight - 1) + latest) / kWeight;
-    now[id] = {.requests = counted->second, .a_second = static_cast<std::uint32_t>(smooth)};
-    if (smooth > 0 || before.a_second > 0) told[id] = now[id].a_second;
+  for (const auto& [id, count] : requests) {
+    const std::optional<store::GateState> gate = parts_.store.Gate(id);
+    if (!gate || !gate->is_leader || id < store::kFirstUserRegion) continue;
+    const std::uint64_t before = a_second_[id];
+    const auto smooth =
+        static_cast<std::uint32_t>((before * (kWeight - 1) + count / kSeconds) / kWeight);
+    if (smooth > 0) busy[id] = smooth;
+    if (smooth > 0 || before > 0) told[id] = smooth;
   }
-  regions_ = std::move(now);
+  a_second_ = std::move(busy);
   if (!told.empty()) parts_.placement.TellLoads(told);
 }
 

@@ -41,12 +41,9 @@ class LoadWatch {
   // What is led here, as work that could be spread.
   void TellRegions();
 
-  struct Region {
-    std::uint64_t requests = 0;  // So far.
-    std::uint32_t a_second = 0;  // Over some minutes: a burst is no reason to move anything.
-  };
   const Parts parts_;
-  std::map<RegionId, Region> regions_;
+  // Requests of the busy regions, over some minutes: a burst is no reason to move anything.
+  std::map<RegionId, std::uint32_t> a_second_;
   std::uint64_t requests_ = 0;
   Histogram::Snapshot writes_;
   Histogram::Snapshot reads_;

@@ -72,7 +72,7 @@ store::Store::Observer Node::ObserverOf(const Environment& environment) {
     on_failure(status);
   };
   observer.on_region_changed = [this](const store::Replica& replica) {
-    if (replica.raft().is_leader()) placement_->ReportSoon();
+    if (replica.raft().is_leader()) placement_->ReportSoon(replica.region_id());
   };
   observer.on_datagram = [this](StoreId from, const store::Datagram& datagram) {
     if (datagram.channel == placement::Placement::kReportChannel) {
@@ -106,21 +106,25 @@ Result<std::unique_ptr<Node>> Node::Open(Options options, Environment environmen
 
   const std::vector<store::Region> initial = own.cluster.InitialRegions();
   RUTILE_ASSIGN_OR_RETURN(
-      node->store_, store::Store::Open({.id = own.identity.store,
-                                        .replica = own.replica,
-                                        .machine_of =
-                                            [self = node.get()](const store::Region& region) {
-                                              return self->MachineOf(region);
-                                            }},
-                                       {.clock = environment.clock,
-                                        .random = environment.random,
-                                        .files = environment.files,
-                                        .transport = environment.transport,
-                                        .engine = *node->engine_,
-                                        .executors = environment.executors,
-                                        .logger = environment.logger,
-                                        .data_watcher = node->garbage_filter_.get()},
-                                       std::move(opened), initial, node->ObserverOf(environment)));
+      node->store_,
+      store::Store::Open(
+          {.id = own.identity.store,
+           .replica = own.replica,
+           .machine_of =
+               [self = node.get()](const store::Region& region) { return self->MachineOf(region); },
+           .has_node_leases =
+               [state = node->placement_state_] {
+                 return state->View()->cluster_version >= placement::cluster_version::kManyRegions;
+               }},
+          {.clock = environment.clock,
+           .random = environment.random,
+           .files = environment.files,
+           .transport = environment.transport,
+           .engine = *node->engine_,
+           .executors = environment.executors,
+           .logger = environment.logger,
+           .data_watcher = node->garbage_filter_.get()},
+          std::move(opened), initial, node->ObserverOf(environment)));
   node->raw_ =
       std::make_unique<kv::RawKv>(*node->store_, node->cluster_clock_, own.raw, own.identity.api);
 

@@ -12,6 +12,8 @@ inline constexpr std::uint64_t kFirst = 1;
 inline constexpr std::uint64_t kSplits = 2;
 // Replicas that placement moves, and nodes that join and leave.
 inline constexpr std::uint64_t kMoves = 3;
-inline constexpr std::uint64_t kNewest = kMoves;
+// Leases by nodes, and regions that merge.
+inline constexpr std::uint64_t kManyRegions = 4;
+inline constexpr std::uint64_t kNewest = kManyRegions;
 
 }  // namespace rutile::placement::cluster_version

@@ -257,29 +257,44 @@ std::vector<Route> Placement::ScanRoutes(std::string_view start, std::string_vie
   return routes_.Scan(start, end, limit);
 }
 
-void Placement::ReportSoon() {
+void Placement::ReportSoon(RegionId region) {
   {
     MutexLock lock(mutex_);
-    if (report_scheduled_) return;
-    report_scheduled_ = true;
+    told_regions_.OnChanged(region);
+    if (std::exchange(report_scheduled_, true)) return;
   }
-  executor_.Post([this] {
-    {
-      MutexLock lock(mutex_);
-      report_scheduled_ = false;
-    }
-    std::vector<store::GateState> led = LedRegions();
-    // A node of an earlier version does not say that it has begun anew.
-    if (View()->cluster_version > cluster_version::kFirst) {
-      MutexLock lock(mutex_);
-      led = told_regions_.Choose(std::move(led));
-    }
-    // First: who reports without news runs a program without them.
-    TellNews();
-    const std::string payload = BuildReport(led);
+  executor_.Post([this] { SendReport(/*is_regular=*/false); });
+}
+
+std::vector<store::GateState> Placement::RegionsToTell(bool is_regular) {
+  std::set<RegionId> changed;
+  {
+    MutexLock lock(mutex_);
+    report_scheduled_ = false;
+    changed = told_regions_.Take(is_regular);
+  }
+  // A node of an earlier version does not say that it has begun anew.
+  if (View()->cluster_version == cluster_version::kFirst) return store_.Gates();
+  std::vector<store::GateState> gates;
+  if (is_regular) {
+    const std::size_t share = ToldRegions::ShareOf(store_.CountReplicas());
+    gates = store_.Gates(told_up_to_, share);
+    told_up_to_ = gates.size() < share ? RegionId() : gates.back().region->id;
+  }
+  for (const RegionId region : changed) {
+    if (auto gate = store_.Gate(region)) gates.push_back(*std::move(gate));
+  }
+  return gates;
+}
+
+void Placement::SendReport(bool is_regular) {
+  const std::vector<store::GateState> gates = RegionsToTell(is_regular);
+  // First: who reports without news runs a program without them.
+  TellNews();
+  for (const std::string& payload : BuildReports(gates)) {
     TakeReport(payload);
     SendToOthers(payload);
-  });
+  }
 }
 
 void Placement::SendToOthers(const std::string& payload) {
@@ -291,7 +306,7 @@ void Placement::SendToOthers(const std::string& payload) {
 
 void Placement::Report() {
   executor_.PostAfter(options_.report_every, [this] { Report(); });
-  ReportSoon();
+  SendReport(/*is_regular=*/true);
   RaiseVersion();
 }
 
@@ -323,7 +338,7 @@ NodeNews Placement::News() {
                 .free_mib = store_.disk().free_bytes() >> 20,
                 .zone = options_.zone,
                 .is_slow = store_.LongestLogWait() > kSlowLog,
-                .replicas = CountReplicas()};
+                .replicas = store_.CountReplicas()};
   const std::optional<store::GateState> gate = store_.Gate(store::kPlacementRegion);
   const bool leads = gate && gate->is_leader;
   {
@@ -353,7 +368,9 @@ void Placement::TakeNews(const NodeNews& news) {
   if (is_back && news.store != self()) {
     executor_.Post([this, store = news.store] {
       store_.SendDatagram(store, {.channel = kReportChannel, .payload = Encode(News())});
-      store_.SendDatagram(store, {.channel = kReportChannel, .payload = BuildReport(LedRegions())});
+      for (std::string& payload : BuildReports(store_.Gates())) {
+        store_.SendDatagram(store, {.channel = kReportChannel, .payload = std::move(payload)});
+      }
     });
   }
   // A leader of the past may not have noticed yet that it is one.
@@ -364,33 +381,24 @@ void Placement::TakeNews(const NodeNews& news) {
   clock_.Follow(news.leader_time->ms);
 }
 
-std::uint64_t Placement::CountReplicas() const {
-  return static_cast<std::uint64_t>(std::ranges::count_if(
-      store_.Gates(),
-      [](const store::GateState& gate) { return gate.region->id >= store::kFirstUserRegion; }));
-}
-
-std::vector<store::GateState> Placement::LedRegions() const {
-  std::vector<store::GateState> led = store_.Gates();
-  std::erase_if(led, [](const store::GateState& gate) {
-    return !gate.is_leader || gate.region->id < store::kFirstUserRegion;
-  });
-  return led;
-}
-
-std::string Placement::BuildReport(const std::vector<store::GateState>& led) const {
-  std::string out;
-  codec::PutFixed8(&out, kReportFormat);
-  codec::PutVarint(&out, options_.self.id.value());
-  codec::PutBytes(&out, options_.self.name);
-  codec::PutBytes(&out, options_.self.address);
-  codec::PutBytes(&out, options_.self.version);
-  for (const store::GateState& gate : led) {
-    codec::PutBytes(&out, store::EncodeRegion(*gate.region));
-    codec::PutVarint(&out, gate.self.value());
-    codec::PutVarint(&out, gate.term.value());
+std::vector<std::string> Placement::BuildReports(const std::vector<store::GateState>& gates) const {
+  // The receiver takes one in under the lock that timestamps need.
+  constexpr std::size_t kReportBytes = std::size_t{32} << 10;
+  std::string head;
+  codec::PutFixed8(&head, kReportFormat);
+  codec::PutVarint(&head, options_.self.id.value());
+  codec::PutBytes(&head, options_.self.name);
+  codec::PutBytes(&head, options_.self.address);
+  codec::PutBytes(&head, options_.self.version);
+  std::vector<std::string> reports = {head};
+  for (const store::GateState& gate : gates) {
+    if (!gate.is_leader || gate.region->id < store::kFirstUserRegion) continue;
+    if (reports.back().size() >= kReportBytes) reports.push_back(head);
+    codec::PutBytes(&reports.back(), store::EncodeRegion(*gate.region));
+    codec::PutVarint(&reports.back(), gate.self.value());
+    codec::PutVarint(&reports.back(), gate.term.value());
   }
-  return out;
+  return reports;
 }
 
 void Placement::OnReport(std::string_view payload) {

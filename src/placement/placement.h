@@ -167,7 +167,7 @@ class Placement {
   // How many requests a second they serve.
   void TellLoads(const RegionNumbers& requests);
   // A region's leader has changed: reports at once.
-  void ReportSoon();
+  void ReportSoon(RegionId region);
 
   // The channel of reports on the transport between stores.
   static constexpr std::uint8_t kReportChannel = 1;
@@ -208,9 +208,10 @@ class Placement {
   NodeNews News();
   void TellNews();
   void TakeNews(const NodeNews& news);
-  std::vector<store::GateState> LedRegions() const;
-  std::uint64_t CountReplicas() const;
-  std::string BuildReport(const std::vector<store::GateState>& led) const;
+  std::vector<store::GateState> RegionsToTell(bool is_regular);
+  void SendReport(bool is_regular);
+  // Of those that are led here; at least one.
+  std::vector<std::string> BuildReports(const std::vector<store::GateState>& gates) const;
   void SendToOthers(const std::string& payload);
   // Tells who has to know of changes of the nodes.
   void LookAtNodes();
@@ -267,6 +268,7 @@ class Placement {
 
   // Only on the executor for reports.
   std::vector<Member> told_nodes_;
+  RegionId told_up_to_ = {};  // The next share of regions begins behind it.
   bool told_removed_ = false;
 
   // Nobody who wants a timestamp waits while many leases are looked at.

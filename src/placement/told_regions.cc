@@ -1,29 +1,25 @@
 #include "placement/told_regions.h"
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 namespace rutile::placement {
 
-std::vector<store::GateState> ToldRegions::Choose(std::vector<store::GateState> led) {
-  std::map<RegionId, Told> now;
-  const std::uint64_t shares = std::clamp<std::uint64_t>(led.size() / kLeast, 1, kShares);
-  const std::uint64_t share = share_++ % shares;
-  std::erase_if(led, [&](const store::GateState& gate) {
-    const RegionId id = gate.region->id;
-    Told told{.epoch = gate.region->epoch, .term = gate.term};
-    const auto before = told_.find(id);
-    if (before != told_.end() && before->second.epoch == told.epoch &&
-        before->second.term == told.term) {
-      told.times = before->second.times;
-    }
-    const bool is_told = told.times == kRepeats;
-    if (!is_told) ++told.times;
-    now.emplace(id, told);
-    return is_told && id.value() % shares != share;
-  });
-  told_ = std::move(now);
-  return led;
+std::size_t ToldRegions::ShareOf(std::size_t replicas) {
+  // All in half a minute; of many thousands in two minutes, or an idle node would do little else.
+  constexpr std::size_t kShares = 30, kLeast = 30, kMost = 200, kMostShares = 120;
+  return std::max(std::clamp(replicas / kShares, kLeast, kMost), replicas / kMostShares);
+}
+
+std::set<RegionId> ToldRegions::Take(bool is_regular) {
+  std::set<RegionId> due = untold_;
+  for (auto next = repeats_.begin(); is_regular && next != repeats_.end();) {
+    due.insert(next->first);
+    next = --next->second == 0 ? repeats_.erase(next) : std::next(next);
+  }
+  for (const RegionId region : std::exchange(untold_, {})) repeats_[region] = kRepeats - 1;
+  return due;
 }
 
 }  // namespace rutile::placement

@@ -1,11 +1,10 @@
 #pragma once
 
-#include <cstdint>
+#include <cstddef>
 #include <map>
-#include <vector>
+#include <set>
 
 #include "base/ids.h"
-#include "store/read_gate.h"
 
 namespace rutile::placement {
 
@@ -16,23 +15,18 @@ namespace rutile::placement {
 // Not thread-safe.
 class ToldRegions {
  public:
-  // Every region is in one of so many successive reports; few regions are in more of them.
-  static constexpr std::uint64_t kShares = 30;
-  static constexpr std::uint64_t kLeast = 10;  // In a report.
-  // Each is in so many after a change.
+  // Each is in so many reports after a change.
   static constexpr int kRepeats = 3;
+  // How many of so many replicas have their turn in a regular report, changed or not.
+  static std::size_t ShareOf(std::size_t replicas);
 
-  // What to tell now, of all that the store leads.
-  std::vector<store::GateState> Choose(std::vector<store::GateState> led);
+  void OnChanged(RegionId region) { untold_.insert(region); }
+  // What has changed since the last call. `is_regular`: and what is to be repeated.
+  std::set<RegionId> Take(bool is_regular);
 
  private:
-  struct Told {
-    store::RegionEpoch epoch = {};
-    Term term = {};
-    int times = 0;
-  };
-  std::map<RegionId, Told> told_;
-  std::uint64_t share_ = 0;
+  std::set<RegionId> untold_;
+  std::map<RegionId, int> repeats_;  // That are left.
 };
 
 }  // namespace rutile::placement

@@ -1,12 +1,12 @@
 rutile_library(raft
-  SOURCES conf_change.cc log_tail.cc progress.cc promises.cc quorum.cc raft.cc raft_append.cc
+  SOURCES conf_change.cc log_tail.cc progress.cc promises.cc quorum.cc raft.cc raft_append.cc raft_backed.cc
           raft_configure.cc raft_core.cc raft_heartbeat.cc raft_impaired.cc raft_limits.cc
           raft_priority.cc raft_quiet.cc raft_read.cc raft_replicate.cc raft_roles.cc raft_snapshot.cc
           raft_transfer.cc raft_vote.cc raft_witness.cc read_index.cc types.cc
   DEPS base)
 # What a host of the core needs: docs/raft-library.md.
 rutile_install(raft IN raft
-  RAFT conf_change.h log_tail.h observer.h peer_status.h raft.h ring_queue.h types.h)
+  RAFT conf_change.h log_tail.h observer.h peer_status.h options.h raft.h ring_queue.h types.h)
 
 # A group of cores in memory, and what judges it: for the tests here and for the simulated world.
 rutile_library(raft_testing

@@ -33,6 +33,7 @@ void Progress::OnSent(Index last, std::size_t bytes) {
 
 void Progress::OnAccepted(Index match, Index base) {
   if (match < match_) return;
+  if (match > match_) awaited_ = false;
   match_ = match;
   next_ = std::max(next_, match_.Next());
   while (!inflight_.empty() && inflight_.front().last <= match_) {
@@ -107,6 +108,12 @@ void Progress::OnLookedAt() {
   } else if (silent_looks_ < kLongSilence) {
     ++silent_looks_;
   }
+}
+
+bool Progress::IsStalled(Index last) {
+  const bool was_awaited = awaited_;
+  awaited_ = match_ < last;
+  return was_awaited && awaited_;
 }
 
 void Progress::Pause() {

@@ -91,6 +91,9 @@ class Progress {
   bool active() const { return active_; }
   void set_active(bool active) { active_ = active; }
   void OnLookedAt();
+  void OnNodeDied() { active_ = was_active_ = false; }
+  // Whether it has lacked some of a log that ends at `last` since the last call, and taken nothing.
+  bool IsStalled(Index last);
   // At many looks in a row nobody had answered.
   bool is_long_silent() const { return silent_looks_ >= kLongSilence; }
   // Since the leader looked for the last time but one: just after it has looked, nobody is active.
@@ -144,7 +147,9 @@ class Progress {
   bool reading_ = false;
   bool active_ = false;
   bool was_active_ = false;
-  bool agreed_ = false;
+  bool agreed_ : 1 = false;
+  bool awaited_ : 1 =
+      false;                // It lacked entries at the last IsStalled(), and has taken none since.
   bool inherited_ = false;  // kept_from_ is.
   std::uint8_t silent_looks_ = 0;
   std::int32_t priority_ = 0;

@@ -96,6 +96,10 @@ Effects Raft::OnPeerLiveness(Instant now, PeerId peer, bool live) {
   return core_->OnPeerLiveness(now, peer, live);
 }
 bool Raft::is_quiet() const { return core_->is_quiet(); }
+void Raft::SetBound(bool bound) { core_->SetBound(bound); }
+void Raft::SetBacked(bool backed) { core_->SetBacked(backed); }
+Effects Raft::Hasten(Instant now) { return core_->Hasten(now); }
+
 bool Raft::poisoned() const { return core_->poisoned(); }
 std::vector<PeerStatus> Raft::Peers() const { return core_->Peers(); }
 Index Raft::LowestMatch() const { return core_->LowestMatch(); }

@@ -17,6 +17,7 @@
 #include "base/status.h"
 #include "raft/conf_change.h"
 #include "raft/log_tail.h"
+#include "raft/options.h"
 #include "raft/peer_status.h"
 #include "raft/types.h"
 
@@ -24,57 +25,6 @@ namespace rutile::raft {
 
 enum class Role : std::uint8_t { kFollower, kPreCandidate, kCandidate, kLeader };
 std::string_view ToString(Role role);
-
-class Observer;  // observer.h
-
-struct Options {
-  PeerId id = {};
-  // A follower campaigns after election_ticks .. 1.5 * election_ticks without a leader.
-  int election_ticks = 20;
-  int heartbeat_ticks = 2;
-  // For how long after the sending of a heartbeat round that a quorum answered a leader may read
-  // without asking again. Must be below vote_refusal by more than clocks can drift in that time.
-  Duration lease = Milliseconds(800);
-  // For how long after the last word from a leader (and after a restart) votes are refused.
-  Duration vote_refusal = Milliseconds(900);
-  // Window of one follower: appends on their way, by count and by bytes.
-  std::size_t max_inflight_messages = 256;
-  std::size_t max_inflight_bytes = std::size_t{16} << 20;
-  std::size_t max_append_bytes = std::size_t{1} << 20;    // Of one kAppend; at least one entry.
-  std::size_t max_hand_out_bytes = std::size_t{4} << 20;  // Of one Effects::committed.
-  // Proposals are refused while entries of this size in total are not committed.
-  std::size_t max_uncommitted_bytes = std::size_t{64} << 20;
-  // Entries of this size in total may be on their way to this peer's own disk and to apply. Beyond,
-  // a leader refuses proposals, and a follower tells its leader to wait.
-  std::size_t max_backlog_bytes = std::size_t{64} << 20;
-  bool apply_before_durable = true;
-  // Followers are told of a new commit index at once, by an append without entries if there is
-  // nothing else to say; else the next append or heartbeat says so. One message to each of them for
-  // each advance: for hosts whose followers shall be close behind.
-  bool announce_commit = false;
-  // This peer is a witness (Configuration::witnesses): it votes and acknowledges, and never leads.
-  // Chosen when the peer is made, for life. What it is given to apply has entries without payload
-  // (EntryType::kStripped), to be passed over; a snapshot for it is the place and the
-  // configuration.
-  bool witness = false;
-  // A group with nothing to do stops its clock: no ticks, no messages. For hosts that watch which
-  // nodes live, once for all groups, and tell with OnPeerLiveness().
-  bool quiet = false;
-  // Of the voters that are fit to lead, those of the highest priority do; see SetPriority().
-  std::int32_t priority = 0;
-  Observer* observer = nullptr;  // Looks on; outlives the core. For tests and simulations.
-};
-
-// The options that may change while all runs. Zeroes count as ones.
-struct Limits {
-  std::size_t max_inflight_messages = 0;
-  std::size_t max_inflight_bytes = 0;
-  std::size_t max_append_bytes = 0;
-  std::size_t max_uncommitted_bytes = 0;
-  std::size_t max_backlog_bytes = 0;
-
-  friend bool operator==(const Limits&, const Limits&) = default;
-};
 
 // One write for the log writer. Writes must reach the disk in the order in which they were taken,
 // and the completion of each comes back through OnDurable().
@@ -251,6 +201,12 @@ class Raft {
   // be told as one that died and lives. Only for Options::quiet: nothing that a group decides rests
   // on it, but a quiet follower campaigns only when its leader's node is dead.
   Effects OnPeerLiveness(Instant now, PeerId peer, bool live);
+  // Leases by nodes (docs/design/leases.md). A bound follower neither votes nor campaigns.
+  void SetBound(bool bound);
+  // Each member on a live node is bound to this leader, and they are a quorum: no heartbeats.
+  void SetBacked(bool backed);
+  // The host has waited out the election timeout: asks for pre-votes now, unless it has promised.
+  Effects Hasten(Instant now);
 
   // Lets go of the log up to `index`, clamped to what is applied and durable. Payloads beyond
   // `keep_bytes` are evicted. Neither has effects.

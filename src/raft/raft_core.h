@@ -7,7 +7,6 @@
 #include <string>
 #include <string_view>
 #include <utility>
-#include <variant>
 #include <vector>
 
 #include "raft/backlog.h"
@@ -47,6 +46,9 @@ class Raft::Core {
   Effects OnSnapshotSent(Instant now, PeerId to_peer, LogId id, bool sent);
   Effects OnUnreachable(Instant now, PeerId peer);
   Effects OnPeerLiveness(Instant now, PeerId peer, bool live);
+  void SetBound(bool bound);
+  void SetBacked(bool backed);
+  Effects Hasten(Instant now);
   bool is_quiet() const { return quiet_; }
   void CompactTo(Index index);
   std::size_t Evict(std::size_t keep_bytes);
@@ -72,11 +74,7 @@ class Raft::Core {
  private:
   using Peer = std::pair<PeerId, Progress>;
   static constexpr std::int32_t kNobody = std::numeric_limits<std::int32_t>::min();
-  // A message that promises something, and the last entry that it acknowledges.
-  struct Fresh {
-    Message message = {};
-    Index covers = {};
-  };
+  using Fresh = std::pair<Message, Index>;  // A promise, and the last entry that it acknowledges.
 
   // --- Every call is one of these: begins, does its work unless the core is poisoned, finishes.
   template <class Work>
@@ -118,8 +116,7 @@ class Raft::Core {
   void BecomeLeader();
   void LeaveLeadership();
   void ResetElectionTimer();
-  // The current leader has spoken. False if this cannot be: two leaders in one term.
-  bool HearLeader(PeerId from);
+  bool HearLeader(PeerId from);  // False if this cannot be: two leaders in one term.
   void Poison(std::string why);
 
   // --- Messages.
@@ -140,8 +137,7 @@ class Raft::Core {
   void HandleReadIndexReply(Message& message);
 
   Message Make(MessageType type, PeerId to) const;
-  // For messages that promise nothing.
-  void Send(Message&& message) { out_->messages.push_back(std::move(message)); }
+  void Send(Message&& message) { out_->messages.push_back(std::move(message)); }  // No promise.
   // The same, for the caller to fill in before anything else is sent.
   Message& Send(MessageType type, PeerId to);
   // For all others. `covers` is the last entry that it acknowledges, zero for none.
@@ -174,8 +170,7 @@ class Raft::Core {
   bool DecidesWithWitnesses() const;
   void NoteWhoHasData();
   void SendToWitnesses();
-  // A voter with data, now and in the configuration to come.
-  bool MayLead(PeerId peer) const;
+  bool MayLead(PeerId peer) const;  // A voter with data, now and in the configuration to come.
 
   // --- Quiet groups (raft_quiet.cc).
   bool IsLive(PeerId peer) const;
@@ -187,7 +182,10 @@ class Raft::Core {
   void MaybeGoQuiet();
   bool AgreesToQuiet(const Message& heartbeat);
   void WakeFor(const CoreInput& input);
-  void WakeUp(bool leader_is_dead);
+  void WakeUp(bool leader_is_dead, bool beats = true);
+  bool HasLiveQuorum() const;
+  void NoteUnrest(const CoreInput& input);  // This and the next: raft_backed.cc.
+  bool SkipBeat();
 
   // --- Limits and pressure (raft_limits.cc).
   std::size_t backlog_bytes() const { return writing_.bytes() + applying_.bytes(); }
@@ -265,6 +263,8 @@ class Raft::Core {
   bool alone_ : 1 = false;      // No other voter with data answers a leader (raft_witness.cc).
   bool unsettled_ : 1 = false;  // The configuration calls for SettleMembership(), some time.
   bool transfer_ordered_ : 1 = false;  // In this term: no lease any more, see raft_transfer.cc.
+  bool bound_ : 1 = false, backed_ : 1 = false;  // See SetBound() and SetBacked().
+  std::uint8_t owed_beats_ = 0;                  // That even a backed leader sends.
   int ticks_ = 0;    // Since the election timer was reset; on a leader since the last quorum check.
   int timeout_ = 0;  // Of the election timer, drawn anew at each reset.
   int heartbeat_ticks_ = 0;           // A leader's, since the clock's last round.

@@ -14,7 +14,7 @@ void Raft::Core::TickLeader() {
   if (++ticks_ >= options_.election_ticks) CheckQuorum();
   if (role_ != Role::kLeader) return;
   NoteIdleTick();
-  if (++heartbeat_ticks_ >= options_.heartbeat_ticks) {
+  if (++heartbeat_ticks_ >= options_.heartbeat_ticks && !SkipBeat()) {
     BeatByClock(ProposesQuiet());
     if (quiet_) return;
   }

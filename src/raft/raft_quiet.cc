@@ -8,12 +8,12 @@
 // node lives again.
 //
 // Nothing is decided by it: terms, votes, promises, leases and commits are as always. A lease ends
-// by the clock, so the first read wakes the group. What must hold is that somebody wakes: whoever
-// does for another reason than its leader's word says so to the leader, who then tells all; a
-// follower whose leader's node dies campaigns as if it had waited out its timeout, which the host
-// has done for it. Until the leader's word comes, a woken follower refuses votes as if it had just
-// heard it: a stray candidate must not find a group of sleepers who have all forgotten their
-// leader.
+// by the clock, so the first read wakes the group, unless the host has leases by nodes
+// (raft_backed.cc). What must hold is that somebody wakes: whoever does for another reason than its
+// leader's word says so to the leader, who then tells all; a follower whose leader's node dies
+// campaigns as if it had waited out its timeout, which the host has done for it. Until the leader's
+// word comes, a woken follower refuses votes as if it had just heard it: a stray candidate must not
+// find a group of sleepers who have all forgotten their leader.
 
 #include <algorithm>
 
@@ -38,11 +38,20 @@ bool Raft::Core::HasNothingToDo() const {
   if (!rests) return false;
   const bool all_have = std::all_of(peers_.begin(), peers_.end(), [&](const Peer& peer) {
     const Progress& progress = peer.second;
-    if (!IsLive(peer.first)) return true;
-    return progress.match() == last && progress.applied() == last && progress.room() == kAnyRoom &&
+    if (!IsLive(peer.first)) return !options_.node_leases || !progress.lately_active();
+    // Without heartbeats nobody has told what it has applied; it does not agree before it has. And
+    // the group may sleep before the next check of the quorum has looked at the other two.
+    const bool is_done = !options_.node_leases ? progress.applied() == last
+                                               : progress.kept_from().IsZero() &&
+                                                     (progress.priority() <= options_.priority ||
+                                                      !MayLead(peer.first));
+    return is_done && progress.match() == last && progress.room() == kAnyRoom &&
            progress.state() == Progress::State::kReplicate;
   });
-  if (!all_have) return false;
+  return all_have && HasLiveQuorum();
+}
+
+bool Raft::Core::HasLiveQuorum() const {
   return CountVotes(configuration(), [this](PeerId peer) {
            return std::optional(peer == id() || IsLive(peer));
          }) == VoteResult::kWon;
@@ -50,10 +59,13 @@ bool Raft::Core::HasNothingToDo() const {
 
 void Raft::Core::NoteIdleTick() {
   if (!options_.quiet) return;
-  idle_ticks_ = HasNothingToDo() ? idle_ticks_ + 1 : 0;
+  const bool counts = options_.node_leases || HasNothingToDo();
+  idle_ticks_ = counts ? std::min(idle_ticks_ + 1, options_.election_ticks) : 0;
 }
 
-bool Raft::Core::ProposesQuiet() const { return idle_ticks_ >= options_.election_ticks; }
+bool Raft::Core::ProposesQuiet() const {
+  return idle_ticks_ >= options_.election_ticks && HasNothingToDo();
+}
 
 void Raft::Core::OnQuietProposed(Round round) {
   RUTILE_SOMETIMES(true, "raft: a leader proposes to go quiet");
@@ -74,6 +86,7 @@ void Raft::Core::MaybeGoQuiet() {
   });
   if (!agreed) return;
   quiet_ = true;
+  owed_beats_ = 0;
   RUTILE_SOMETIMES(std::any_of(peers_.begin(), peers_.end(),
                                [this](const Peer& peer) { return !IsLive(peer.first); }),
                    "raft: a group goes quiet while one of its members is down");
@@ -88,6 +101,7 @@ bool Raft::Core::AgreesToQuiet(const Message& heartbeat) {
 
 // Before the input is dealt with.
 void Raft::Core::WakeFor(const CoreInput& input) {
+  if (backed_) NoteUnrest(input);
   switch (input.kind) {
     case CoreInput::Kind::kTick:
     case CoreInput::Kind::kDurable:
@@ -115,7 +129,8 @@ void Raft::Core::WakeFor(const CoreInput& input) {
   }
   if (!quiet_) return;
   const bool by_leader = input.message != nullptr && input.message->from == leader_;
-  WakeUp(false);
+  // An append wakes the followers as well as a heartbeat does.
+  WakeUp(false, /*beats=*/!backed_ || input.kind != CoreInput::Kind::kPropose);
   if (role_ == Role::kLeader || by_leader || leader_.IsZero()) return;
   RUTILE_SOMETIMES(true, "raft: a follower wakes its leader");
   refuse_votes_until_ = std::max(refuse_votes_until_, now_ + options_.vote_refusal);
@@ -123,13 +138,15 @@ void Raft::Core::WakeFor(const CoreInput& input) {
   Promise(Make(MessageType::kHeartbeatReply, leader_), Index());
 }
 
-void Raft::Core::WakeUp(bool leader_is_dead) {
+void Raft::Core::WakeUp(bool leader_is_dead, bool beats) {
   if (!quiet_) return;
   quiet_ = false;
-  idle_ticks_ = 0;
+  if (!options_.node_leases) idle_ticks_ = 0;
   if (role_ == Role::kLeader) {
     ticks_ = 0;  // Nobody has had to answer meanwhile.
-    return BeatByClock(/*quiet=*/false);
+    quiet_round_ = Round();
+    if (beats) BeatByClock(/*quiet=*/false);
+    return;
   }
   ResetElectionTimer();
   leaderless_ticks_ = 0;
@@ -147,8 +164,14 @@ Effects Raft::Core::OnPeerLiveness(Instant now, PeerId peer, bool live) {
       live_.erase(at);
     }
     if (role_ == Role::kLeader) {
-      if (FindPeer(peer) == nullptr) return;
-      idle_ticks_ = 0;
+      Progress* progress = FindPeer(peer);
+      if (progress == nullptr) return;
+      if (!options_.node_leases) {
+        idle_ticks_ = 0;
+      } else if (quiet_ && !live) {
+        progress->OnNodeDied();
+        if (HasLiveQuorum()) return;  // There is nothing to tell anybody.
+      }
       quiet_round_ = Round();
       WakeUp(false);
     } else if (peer == leader_ && !live) {

@@ -86,7 +86,8 @@ void Raft::Core::BecomeLeader() {
   transfer_ordered_ = false;
   leaderless_ticks_ = 0;
   alone_ = false;
-  idle_ticks_ = 0;
+  idle_ticks_ = options_.node_leases ? options_.election_ticks : 0;
+  backed_ = false;
   quiet_round_ = Round();
   preferred_ = kNobody;
   catch_up_mark_ = tail_.committed();

@@ -37,13 +37,19 @@ bool Raft::Core::MayCampaign() const {
 }
 
 bool Raft::Core::RefusesVotes() const {
-  return role_ == Role::kLeader || now_ < refuse_votes_until_;
+  return role_ == Role::kLeader || bound_ || now_ < refuse_votes_until_;
 }
 
 void Raft::Core::TickFollower() {
   for (ReadId id : forwarded_.Tick()) out_->reads.push_back({.id = id});
   ++ticks_;
   ++leaderless_ticks_;
+  if (bound_) {
+    // What chance adds to the timeout is left for when it is free, or all would campaign at once.
+    ticks_ = std::min(ticks_, options_.election_ticks);
+    leaderless_ticks_ = 0;
+    return;
+  }
   if (!MayCampaign()) return;
   if (IsSoleVoter()) {
     // Nobody to wait for, as soon as this is known to be committed: until then a leader that takes

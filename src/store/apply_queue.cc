@@ -98,6 +98,15 @@ class ApplyQueue::Batch final : public ApplyBatch {
     return {};
   }
 
+  bool has_marks() const { return has_marks_; }
+  // Instead of Flush(), between two entries: the caller writes them.
+  engine::WriteBatch Release() {
+    changes_.Put(engine::Family::kMeta, codec::AppliedKey(queue_.region_.id),
+                 EncodeApplied(reached_));
+    queue_.CountRecords(changes_);
+    return std::move(changes_);
+  }
+
  private:
   Status Write() {
     queue_.CountRecords(changes_);
@@ -172,7 +181,9 @@ void ApplyQueue::MayInstall() {
 }
 
 void ApplyQueue::Schedule() {
-  executor_.Post(WhileOwned([this] { Run(); }));
+  Task turn = WhileOwned([this] { Run(); });
+  if (options_.group != nullptr) return options_.group->Post(std::move(turn));
+  executor_.Post(std::move(turn));
 }
 
 std::vector<ApplyQueue::Work> ApplyQueue::Take() {
@@ -270,6 +281,11 @@ Status ApplyQueue::Apply(std::vector<Work>& works, std::vector<Answer>& answers)
       RUTILE_RETURN_IF_ERROR(ApplyEntries(work, batch, answers));
     }
   }
+  const bool is_plain = last == nullptr && !region_changed_ && !batch.has_marks();
+  if (options_.group != nullptr && is_plain && batch.reached() != applied_) {
+    Share(batch, std::move(answers));
+    return {};
+  }
   RUTILE_RETURN_IF_ERROR(batch.Flush());
   TellRegion();
   callbacks_.on_applied(applied_.index);
@@ -279,6 +295,17 @@ Status ApplyQueue::Apply(std::vector<Work>& works, std::vector<Answer>& answers)
     last->stopped(region_);
   }
   return {};
+}
+
+void ApplyQueue::Share(Batch& batch, std::vector<Answer> answers) {
+  auto written = [this, alive = owner_ ? owner_->lock() : nullptr, reached = batch.reached(),
+                  answers = std::move(answers)](const Status& status) mutable {
+    if (!status.ok()) return Fail(status, {}, std::move(answers));
+    applied_ = reached;
+    callbacks_.on_applied(applied_.index);
+    for (Answer& answer : answers) answer.done(std::move(answer.outcome));
+  };
+  options_.group->Share(batch.Release(), std::move(written));
 }
 
 Status ApplyQueue::LookNow(Batch& batch) {

@@ -17,6 +17,7 @@
 #include "env/env.h"
 #include "raft/types.h"
 #include "store/admission.h"
+#include "store/apply_group.h"
 #include "store/data_watcher.h"
 #include "store/log_metrics.h"
 #include "store/marks_cache.h"
@@ -51,6 +52,7 @@ class ApplyQueue {
     DataWatcher* watcher = nullptr;  // Outlives the queue, too.
     // For what takes long and keeps nobody else of the apply executor waiting. Null: that one.
     Executor* background = nullptr;
+    ApplyGroup* group = nullptr;  // Of the executor. Null: the queue writes by itself.
   };
   // What the owner is told. All run on the apply executor.
   struct Callbacks {
@@ -145,6 +147,7 @@ class ApplyQueue {
   bool HasMore();
   void Run();
   Status Apply(std::vector<Work>& works, std::vector<Answer>& answers);
+  void Share(Batch& batch, std::vector<Answer> answers);
   void TellRegion();
   // After a failure: what is asked for now, and what was not told yet.
   void LeaveOut(std::vector<Work> works, std::vector<Answer> answers);

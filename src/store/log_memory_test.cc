@@ -210,7 +210,17 @@ TEST_F(LogMemoryOfStores, NothingIsLeftAfterEviction) {
   for (std::size_t i = 0; i < kStores; ++i) EXPECT_EQ(0u, Used(i));
 }
 
+TEST_F(LogMemoryOfStores, ARegionThatSleepsHoldsNothing) {
+  Begin(1);
+  PutMany(AwaitLeaderOf(0), 0, 20, 1000);
+  world_.RunFor(Milliseconds(500));
+  for (std::size_t i = 0; i < kStores; ++i) EXPECT_GT(Used(i), 20'000u);
+  world_.RunFor(Seconds(2));
+  for (std::size_t i = 0; i < kStores; ++i) EXPECT_EQ(0u, Used(i));
+}
+
 TEST_F(LogMemoryOfStores, NothingIsLeftAfterCompaction) {
+  options_.quiet_groups = false;
   options_.kept_log_entries = 0;
   Begin(1);
   PutMany(AwaitLeaderOf(0), 0, 20, 1000);

@@ -14,6 +14,8 @@ LogMetrics::LogMetrics()
       read_time(registry_.AddHistogram("rutile_read_duration_seconds",
                                        "How long the store took for a read; one in 17 is timed.",
                                        Buckets::Latency())),
+      messages(registry_.AddCounter("rutile_peer_messages_received_total",
+                                    "Messages of any kind that came from other nodes.")),
       appends(registry_.AddCounter("rutile_log_appends_total",
                                    "Messages with entries that were sent to followers.")),
       cold_reads(registry_.AddCounter("tikv_raftstore_entry_fetches",

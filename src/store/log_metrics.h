@@ -24,6 +24,7 @@ class LogMetrics {
   Histogram& apply_wait;   // From the commit until apply begins.
   Histogram& apply_time;   // Of all that has gathered, until it is in the engine.
   Histogram& read_time;    // Of a sample of reads, until their answer is whole.
+  Counter& messages;       // From other stores, of any kind.
   Counter& appends;        // Messages with entries to followers.
   Counter& cold_reads;     // Of entries for followers, from disk.
   Counter& cold_answers;   // Of these what was found, and most likely sent.

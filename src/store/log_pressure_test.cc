@@ -90,6 +90,7 @@ class LogPressure : public testing::SimulatedStores {
                        });
     EXPECT_TRUE(world_.RunUntil([&] { return done; }, Seconds(5)));
     EXPECT_EQ(acknowledged_.size(), found);
+    world_.RunFor(Seconds(1));  // Followers hear of the last commit when the leader is idle.
     for (std::size_t i = 0; i < kStores; ++i) {
       EXPECT_EQ(Replicas(leader).front().applied, Replicas(i).front().applied);
     }

@@ -155,9 +155,9 @@ class TurnsOfAnyLength : public kv::testing::RawStores,
 };
 
 TEST_P(TurnsOfAnyLength, RawReadsAnswerTheSame) {
-  const Buggify buggify(1, GetParam() == kAnything ? 100u : 0u);
   for (const char* key : {"a", "b", "c", "d", "e"}) MustPut(key, key);
   MustPut("bb", "gone", 1);
+  const Buggify buggify(1, GetParam() == kAnything ? 100u : 0u);
   clock(leader_).JumpWall(5000);
   EXPECT_THAT(ShowScan({{"a", "d"}}, {.limit = 9}), ElementsAre("a=a", "b=b", "c=c"));
   EXPECT_THAT(ShowScan({{"", "b"}}, {.limit = 2, .reverse = true}), ElementsAre("e=e", "d=d"));

@@ -19,6 +19,7 @@ NodeBeat::NodeBeat(const Options& options, Parts parts, std::uint64_t incarnatio
     : options_(options),
       parts_(std::move(parts)),
       own_{.incarnation = incarnation},
+      last_epoch_(incarnation >> 1),
       looked_at_(parts_.clock.Now()) {
   RUTILE_CHECK(!parts_.executors.empty());
   RUTILE_CHECK(options_.interval > Duration::zero() && options_.interval * 2 < options_.timeout);
@@ -44,36 +45,81 @@ void NodeBeat::Round(std::size_t position) {
 }
 
 void NodeBeat::Send() {
-  std::set<StoreId> to;
-  Beat beat;
+  const bool may_support = !parts_.may_support || parts_.may_support();
+  std::vector<std::pair<StoreId, Beat>> beats;
   {
     MutexLock lock(mutex_);
     if (stopped_) return;
-    ++own_.number;
-    beat = own_;
-    to = greeted_;
+    sent_at_[++own_.number % sent_at_.size()] = parts_.clock.Now();
+    for (const StoreId store : greeted_) {
+      Beat& beat = beats.emplace_back(store, own_).second;
+      if (!may_support) continue;
+      const Other& other = others_[store];
+      beat.support = Support{.incarnation = other.heard.incarnation,
+                             .number = other.state.live ? other.heard.number : 0,
+                             .epoch = other.state.given};
+    }
   }
-  for (StoreId store : to) parts_.send(store, beat);
+  for (const auto& [store, beat] : beats) parts_.send(store, beat);
 }
 
 void NodeBeat::FindDead() {
-  const Instant now = parts_.clock.Now();
+  Duration next = options_.interval;  // Until somebody's time is up.
   bool tell = false;
   {
     MutexLock lock(mutex_);
+    const Instant now = parts_.clock.Now();
     // Who did not listen cannot say who was silent.
     const bool slept = now - looked_at_ > options_.timeout / 2;
-    looked_at_ = now;
+    const bool has_moved = std::exchange(looked_at_, now) < now;
     for (auto& [store, other] : others_) {
       if (slept) other.at = now;
-      if (!other.live || now - other.at < options_.timeout) continue;
+      if (!other.state.live) continue;
+      if (now - other.at < options_.timeout) {
+        if (has_moved) next = std::min(next, other.at + options_.timeout - now);
+        continue;
+      }
       RUTILE_SOMETIMES(true, "store: another store is not heard any more");
-      other.live = false;
-      changes_.emplace_back(store, false);
+      NoteChange(store, other, false);
     }
     tell = !changes_.empty();
   }
   if (tell) Tell();
+  // On time, so that all who have heard the same last beat are free to vote at the same moment.
+  if (next < options_.interval) {
+    parts_.executors.front()->PostAfter(std::max(next, Milliseconds(1)), [this] { FindDead(); });
+  }
+}
+
+void NodeBeat::NoteChange(StoreId store, Other& other, bool live) {
+  other.state.live = live;
+  if (!live) {
+    other.state.died_at = changes() + 1;
+    EndEpoch(other);
+  }
+  // The link first: who sees the new count finds what has changed.
+  other.link.Set(other.state);
+  change_count_.fetch_add(1, std::memory_order_release);
+  changes_.emplace_back(store, live);
+}
+
+void NodeBeat::EndEpoch(Other& other) const {
+  if (std::exchange(other.state.given, 0) == 0) return;
+  other.state.owed_until = other.at + options_.timeout;
+}
+
+void NodeBeat::TakeSupport(Other& other, const std::optional<Support>& support) {
+  const bool hears_us = support && support->incarnation == own_.incarnation &&
+                        support->number != 0 && support->number <= own_.number;
+  if (!hears_us) {
+    // Its leaders could neither serve nor be asked to let their followers go.
+    other.state.received = 0;
+    return EndEpoch(other);
+  }
+  if (other.state.given == 0) other.state.given = ++last_epoch_;
+  if (own_.number - support->number >= sent_at_.size()) return;
+  other.state.received = support->epoch;
+  other.state.confirmed = sent_at_[support->number % sent_at_.size()];
 }
 
 void NodeBeat::Tell() {
@@ -107,7 +153,7 @@ bool NodeBeat::Take(Other& other, const Beat& beat) {
     RUTILE_SOMETIMES(true, "store: a beat of a process that is no more");
     if (beat.number <= former->number) return false;
     former->number = beat.number;
-    if (other.live) return false;
+    if (other.state.live) return false;
     RUTILE_SOMETIMES(true, "store: a process is alive that was taken for a former one");
     other.former.erase(former);
   }
@@ -127,12 +173,14 @@ void NodeBeat::OnBeat(StoreId from, const Beat& beat) {
     greeted_.insert(from);
     const bool another = before.number != 0 &&
                          (beat.incarnation != before.incarnation || beat.trouble != before.trouble);
+    const bool was_live = other.state.live;
+    RUTILE_SOMETIMES(was_live && another,
+                     "store: another store is another process, or has trouble");
+    if (was_live && another) NoteChange(from, other, false);
+    TakeSupport(other, beat.support);
     other.at = parts_.clock.Now();
-    const bool was_live = std::exchange(other.live, true);
-    if (was_live && !another) return;
-    RUTILE_SOMETIMES(was_live, "store: another store is another process, or has trouble");
-    if (was_live) changes_.emplace_back(from, false);
-    changes_.emplace_back(from, true);
+    if (was_live && !another) return other.link.Set(other.state);
+    NoteChange(from, other, true);
   }
   Tell();
 }
@@ -142,10 +190,23 @@ void NodeBeat::NoteTrouble() {
   ++own_.trouble;
 }
 
+void NodeBeat::Withdraw() {
+  MutexLock lock(mutex_);
+  for (auto& [store, other] : others_) {
+    EndEpoch(other);
+    other.link.Set(other.state);
+  }
+}
+
+const NodeLink& NodeBeat::LinkTo(StoreId store) {
+  MutexLock lock(mutex_);
+  return others_[store].link;
+}
+
 bool NodeBeat::IsLive(StoreId store) const {
   MutexLock lock(mutex_);
   const auto found = others_.find(store);
-  return found != others_.end() && found->second.live;
+  return found != others_.end() && found->second.state.live;
 }
 
 }  // namespace rutile::store

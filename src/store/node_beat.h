@@ -1,8 +1,11 @@
 #pragma once
 
+#include <array>
+#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <optional>
 #include <set>
 #include <utility>
 #include <vector>
@@ -11,14 +14,25 @@
 #include "base/mutex.h"
 #include "base/time.h"
 #include "env/env.h"
+#include "store/node_link.h"
 
 namespace rutile::store {
+
+// The sender has heard this beat of the receiver, and stands by `epoch` for a timeout from then.
+struct Support {
+  std::uint64_t incarnation = 0;
+  std::uint64_t number = 0;  // Zero: it does not hear the receiver.
+  std::uint64_t epoch = 0;   // Zero: it promises nothing.
+
+  friend bool operator==(const Support&, const Support&) = default;
+};
 
 // What one store tells another that it shares regions with: that it lives, and as whom.
 struct Beat {
   std::uint64_t incarnation = 0;  // Of the process: drawn when it begins.
   std::uint64_t trouble = 0;      // How many of its replicas have stopped to act since.
   std::uint64_t number = 0;       // Rises with each beat.
+  std::optional<Support> support = {};
 
   friend bool operator==(const Beat&, const Beat&) = default;
 };
@@ -46,6 +60,8 @@ class NodeBeat {
     std::function<void(StoreId to, const Beat& beat)> send = {};
     // A store has died or lives. On the first of the executors, in the order of what happens.
     std::function<void(StoreId store, bool live)> on_change = {};
+    // Whether all stores can read beats with support. Null: they can.
+    std::function<bool()> may_support = {};
   };
 
   // `incarnation` is unlike that of any earlier process of this store.
@@ -64,13 +80,20 @@ class NodeBeat {
   void OnBeat(StoreId from, const Beat& beat);
   // A replica of this store has stopped to act.
   void NoteTrouble();
+  // A replica of this store is about to forget what it has pledged: all epochs end.
+  void Withdraw();
+  // Lives as long as this does.
+  const NodeLink& LinkTo(StoreId store);
+  // How often a store has died or come to live.
+  std::uint64_t changes() const { return change_count_.load(std::memory_order_acquire); }
   bool IsLive(StoreId store) const;
 
  private:
   struct Other {
     Beat heard = {};
     Instant at = {};
-    bool live = false;
+    NodeLink::State state = {};
+    NodeLink link = {};  // A copy of it for others.
     // The newest beat of each process before this one: what they have sent may still be on its way.
     std::vector<Beat> former = {};
   };
@@ -82,12 +105,18 @@ class NodeBeat {
   void Send();
   void FindDead();
   void Tell();
+  void NoteChange(StoreId store, Other& other, bool live) REQUIRES(mutex_);
+  void EndEpoch(Other& other) const;
+  void TakeSupport(Other& other, const std::optional<Support>& support) REQUIRES(mutex_);
 
   const Options options_;
   const Parts parts_;
 
   mutable Mutex mutex_;
   Beat own_ GUARDED_BY(mutex_);
+  std::array<Instant, 16> sent_at_ GUARDED_BY(mutex_) = {};  // The last beats, by number.
+  std::uint64_t last_epoch_ GUARDED_BY(mutex_);              // Unlike those of earlier processes.
+  std::atomic<std::uint64_t> change_count_ = 0;              // Changed under the mutex.
   std::map<StoreId, Other> others_ GUARDED_BY(mutex_);
   std::set<StoreId> greeted_ GUARDED_BY(mutex_);
   bool stopped_ GUARDED_BY(mutex_) = false;

@@ -13,6 +13,7 @@
 #include "env/sim/sim_clock.h"
 #include "env/sim/sim_executor.h"
 #include "env/sim/world.h"
+#include "store/pledge.h"
 
 namespace rutile::store {
 namespace {
@@ -169,6 +170,38 @@ TEST_F(NodeBeatTest, AStuckExecutorSilencesTheStore) {
   second_.Resume();
   Run(Seconds(1));
   EXPECT_FALSE(sent_.empty());
+}
+
+TEST_F(NodeBeatTest, SupportCountsFromWhenTheEchoedBeatLeft) {
+  const Instant first_left = clock_.Now();
+  beat_->Start();
+  Run(Milliseconds(350));
+  const Pledge pledge{.link = &beat_->LinkTo(StoreId(2)), .epoch = 5};
+  const auto hear = [this](Support support) {
+    beat_->OnBeat(StoreId(2), {.incarnation = 1, .number = ++number_, .support = support});
+  };
+  hear({.incarnation = 8, .number = 1, .epoch = 5});
+  EXPECT_EQ(pledge.Confirmed(), Instant::min()) << "it was meant for another process";
+  hear({.incarnation = 7, .number = 1, .epoch = 5});
+  EXPECT_GE(pledge.Confirmed(), first_left);
+  EXPECT_LT(pledge.Confirmed(), first_left + Milliseconds(100));
+  hear({.incarnation = 7, .number = 3, .epoch = 6});
+  EXPECT_EQ(pledge.Confirmed(), Instant::min()) << "the follower was free in between";
+}
+
+TEST_F(NodeBeatTest, AnEpochThatEndsBindsForATimeoutAndNeverReturns) {
+  beat_->Start();
+  const Beat hearing{.incarnation = 1, .support = Support{.incarnation = 7, .number = 1}};
+  Hear(StoreId(2), hearing, Milliseconds(300));
+  const NodeLink& link = beat_->LinkTo(StoreId(2));
+  const Pledge pledge{.link = &link, .epoch = link.Get().given};
+  ASSERT_NE(pledge.epoch, 0u);
+  Hear(StoreId(2), {.incarnation = 1, .support = Support()}, Milliseconds(700));  // It is deaf.
+  EXPECT_EQ(sent_.back().second.support->epoch, 0u);
+  EXPECT_TRUE(pledge.Binds(clock_.Now()));
+  Hear(StoreId(2), hearing, Milliseconds(200));
+  EXPECT_NE(sent_.back().second.support->epoch, 0u);
+  EXPECT_FALSE(pledge.Binds(clock_.Now()));
 }
 
 }  // namespace

@@ -23,9 +23,9 @@ struct ReplicaOptions {
   // replicas would rather not lead: see Replica::WatchLog(). Zero: they do not mind.
   Duration late_log = Milliseconds(500);
   // A region with nothing to do costs no ticks and no messages; which stores live is watched once
-  // for all regions, by NodeBeat: with the period of heartbeats, and a timeout as long as votes are
-  // refused.
-  bool quiet_groups = false;
+  // for all regions, by NodeBeat: with a timeout as long as votes are refused. Leases rest on that,
+  // too.
+  bool quiet_groups = true;
   bool lease_reads = true;  // Off: every read asks a quorum.
 
   std::size_t max_entry_bytes = std::size_t{8} << 20;

@@ -19,6 +19,9 @@ enum class MessageKind : std::uint8_t {
   kMembershipNews = 7,
   kRebuildQuery = 8,
   kRebuildPermit = 9,
+  kSupportingBeat = 10,
+  kPledgedRaft = 11,
+  kPledgeQuery = 12,
 };
 
 // Which optional parts of a raft message follow. A message without them is a handful of bytes.
@@ -254,6 +257,15 @@ Message GetRebuild(codec::Reader& reader) {
   return message;
 }
 
+Beat GetBeat(codec::Reader& reader, bool has_support) {
+  Beat beat{.incarnation = reader.Varint(), .trouble = reader.Varint(), .number = reader.Varint()};
+  if (has_support) {
+    beat.support = Support{
+        .incarnation = reader.Varint(), .number = reader.Varint(), .epoch = reader.Varint()};
+  }
+  return beat;
+}
+
 bool IsKnown(raft::MessageType type) {
   return type >= raft::MessageType::kPreVote && type <= raft::MessageType::kReadIndexReply;
 }
@@ -269,12 +281,25 @@ void AppendConfiguration(std::string* out, const raft::Configuration& configurat
 }
 
 std::string Encode(const RaftEnvelope& envelope) {
-  std::string out = Begin(MessageKind::kRaft);
+  return Encode(envelope.region, envelope.message, envelope.pledge);
+}
+
+std::string Encode(RegionId region, const raft::Message& message, std::uint64_t pledge) {
+  std::string out = Begin(pledge == 0 ? MessageKind::kRaft : MessageKind::kPledgedRaft);
   std::size_t bytes = 64;
-  for (const Entry& entry : envelope.message.slice.entries) bytes += entry.size_bytes();
+  for (const Entry& entry : message.slice.entries) bytes += entry.size_bytes();
   out.reserve(bytes);
-  codec::PutVarint(&out, envelope.region.value());
-  PutRaftMessage(&out, envelope.message);
+  codec::PutVarint(&out, region.value());
+  if (pledge != 0) codec::PutVarint(&out, pledge);
+  PutRaftMessage(&out, message);
+  return out;
+}
+
+std::string Encode(const PledgeQuery& query) {
+  std::string out = Begin(MessageKind::kPledgeQuery);
+  codec::PutVarint(&out, query.region.value());
+  codec::PutVarint(&out, query.term.value());
+  codec::PutFixed8(&out, query.is_over ? 1 : 0);
   return out;
 }
 
@@ -336,10 +361,14 @@ std::string Encode(const Datagram& datagram) {
 }
 
 std::string Encode(const Beat& beat) {
-  std::string out = Begin(MessageKind::kBeat);
+  std::string out = Begin(beat.support ? MessageKind::kSupportingBeat : MessageKind::kBeat);
   codec::PutVarint(&out, beat.incarnation);
   codec::PutVarint(&out, beat.trouble);
   codec::PutVarint(&out, beat.number);
+  if (!beat.support) return out;
+  codec::PutVarint(&out, beat.support->incarnation);
+  codec::PutVarint(&out, beat.support->number);
+  codec::PutVarint(&out, beat.support->epoch);
   return out;
 }
 
@@ -348,9 +377,11 @@ Result<PeerMessage> DecodePeerMessage(std::string_view bytes, LogMemory* memory)
   const std::uint8_t kind = reader.Fixed8();
   PeerMessage message;
   switch (static_cast<MessageKind>(kind)) {
-    case MessageKind::kRaft: {
+    case MessageKind::kRaft:
+    case MessageKind::kPledgedRaft: {
       RaftEnvelope envelope;
       envelope.region = RegionId(reader.Varint());
+      if (static_cast<MessageKind>(kind) != MessageKind::kRaft) envelope.pledge = reader.Varint();
       envelope.message = GetRaftMessage(reader, memory);
       if (!IsKnown(envelope.message.type) || !envelope.message.slice.Validate()) {
         return Status(Code::kCorruption, "peer message: broken raft message");
@@ -385,14 +416,13 @@ Result<PeerMessage> DecodePeerMessage(std::string_view bytes, LogMemory* memory)
       message = std::move(datagram);
       break;
     }
-    case MessageKind::kBeat: {
-      Beat beat;
-      beat.incarnation = reader.Varint();
-      beat.trouble = reader.Varint();
-      beat.number = reader.Varint();
-      message = beat;
+    case MessageKind::kBeat: message = GetBeat(reader, /*has_support=*/false); break;
+    case MessageKind::kSupportingBeat: message = GetBeat(reader, /*has_support=*/true); break;
+    case MessageKind::kPledgeQuery:
+      message = PledgeQuery{.region = RegionId(reader.Varint()),
+                            .term = Term(reader.Varint()),
+                            .is_over = reader.Fixed8() != 0};
       break;
-    }
     default: return Status(Code::kCorruption, "peer message: unknown kind " + std::to_string(kind));
   }
   if (!reader.Done()) return Status(Code::kCorruption, "peer message: wrong length");

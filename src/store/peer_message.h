@@ -20,6 +20,15 @@ namespace rutile::store {
 struct RaftEnvelope {
   RegionId region = {};
   raft::Message message = {};
+  std::uint64_t pledge = 0;  // The epoch of a follower's Pledge; zero: the message brings none.
+};
+
+// A follower that hears nothing asks the store of the leader whom it has pledged itself to in
+// `term`. The same comes back with `is_over` if that one does not lead it any more.
+struct PledgeQuery {
+  RegionId region = {};
+  Term term = {};
+  bool is_over = false;
 };
 
 // A part of a snapshot on its way. Parts are numbered from 0; the receiver asks for the next one by
@@ -79,8 +88,9 @@ struct Datagram {
   std::string payload = {};
 };
 
-using PeerMessage = std::variant<RaftEnvelope, SnapshotPart, SnapshotPartReply, MembershipQuery,
-                                 MembershipNews, RebuildQuery, RebuildPermit, Datagram, Beat>;
+using PeerMessage =
+    std::variant<RaftEnvelope, SnapshotPart, SnapshotPartReply, MembershipQuery, MembershipNews,
+                 RebuildQuery, RebuildPermit, Datagram, Beat, PledgeQuery>;
 
 std::string Encode(const RaftEnvelope& envelope);
 std::string Encode(const SnapshotPart& part);
@@ -91,6 +101,9 @@ std::string Encode(const RebuildQuery& query);
 std::string Encode(const RebuildPermit& permit);
 std::string Encode(const Datagram& datagram);
 std::string Encode(const Beat& beat);
+std::string Encode(const PledgeQuery& query);
+// The same bytes as for an envelope with these, without a copy of the message.
+std::string Encode(RegionId region, const raft::Message& message, std::uint64_t pledge);
 // What entries bring is counted in `memory`, if there is one.
 Result<PeerMessage> DecodePeerMessage(std::string_view bytes, LogMemory* memory = nullptr);
 

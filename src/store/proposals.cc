@@ -1,7 +1,5 @@
 #include "store/proposals.h"
 
-#include <algorithm>
-#include <iterator>
 #include <utility>
 
 #include "base/probe.h"
@@ -11,11 +9,15 @@ namespace {
 
 // Those that are not to be kept, in their order.
 template <class Keep>
-std::vector<Proposal> TakeUnless(std::deque<Proposal>& proposals, const Keep& keep) {
-  const auto from = std::stable_partition(proposals.begin(), proposals.end(), keep);
-  std::vector<Proposal> taken(std::make_move_iterator(from),
-                              std::make_move_iterator(proposals.end()));
-  proposals.erase(from, proposals.end());
+std::vector<Proposal> TakeUnless(raft::RingQueue<Proposal>& proposals, const Keep& keep) {
+  std::vector<Proposal> taken;
+  for (auto all = std::exchange(proposals, {}); !all.empty(); all.pop_front()) {
+    if (keep(all.front())) {
+      proposals.push_back(std::move(all.front()));
+    } else {
+      taken.push_back(std::move(all.front()));
+    }
+  }
   return taken;
 }
 
@@ -70,7 +72,8 @@ std::vector<Proposal> Proposals::Take(LogId last) {
 void Proposals::OnOfficeLost() {
   RUTILE_SOMETIMES(!waiting_.empty(), "store: leadership is lost with writes undecided");
   std::vector<Task> told;
-  for (Proposal& proposal : waiting_) {
+  for (std::size_t i = 0; i < waiting_.size(); ++i) {
+    Proposal& proposal = waiting_[i];
     // The payload is the log's. What is kept here is small, and still counts as a write that waits.
     proposal.admitted.bytes.Reset();
     if (proposal.on_office_lost) told.push_back(std::exchange(proposal.on_office_lost, {}));
@@ -79,7 +82,7 @@ void Proposals::OnOfficeLost() {
 }
 
 void Proposals::Abandon(const std::string& why) {
-  std::deque<Proposal> undecided = std::exchange(waiting_, {});
+  std::vector<Proposal> undecided = TakeUnless(waiting_, [](const Proposal&) { return false; });
   Changed();
   for (Proposal& proposal : undecided) {
     proposal.done(

@@ -2,12 +2,12 @@
 
 #include <atomic>
 #include <cstddef>
-#include <deque>
 #include <string>
 #include <vector>
 
 #include "base/ids.h"
 #include "raft/log_tail.h"
+#include "raft/ring_queue.h"
 #include "store/apply_queue.h"
 
 namespace rutile::store {
@@ -46,7 +46,7 @@ class Proposals {
 
   const RegionId region_;
   // Of all terms in which this peer led. None of a term below `settled_` that is not in the log.
-  std::deque<Proposal> waiting_;
+  raft::RingQueue<Proposal> waiting_;
   Term settled_ = {};
   std::atomic<std::size_t> size_ = 0;
 };

@@ -29,6 +29,18 @@ class QuietStores : public testing::SimulatedStores {
     return quiet;
   }
 
+  // Whether the store answers at once, which it does only under a lease.
+  bool ReadsAtOnce(std::size_t i, std::uint64_t number) {
+    const auto served = std::make_shared<bool>(false);
+    store(i).Read({.region = RegionOf(number)}, [served](const ReadView* view, const RegionError*) {
+      *served = view != nullptr;
+    });
+    return *served;
+  }
+  bool HasLease(std::size_t i, std::uint64_t number) {
+    return store(i).Gate(RegionOf(number))->lease_until > processes_[i].machine->clock().Now();
+  }
+
   std::uint64_t SentIn(Duration duration) {
     const std::uint64_t before = network_.counts().sent;
     world_.RunFor(duration);
@@ -36,7 +48,7 @@ class QuietStores : public testing::SimulatedStores {
   }
 };
 
-// 10 beats a second for each of 6 directions, and nothing else; nobody ticks.
+// A beat every 150 ms for each of 6 directions, and nothing else; nobody ticks.
 TEST_F(QuietStores, IdleRegionsSendNothingButOneBeatForEachPairOfStores) {
   const std::uint64_t count = Regions();
   Begin(count);
@@ -45,8 +57,8 @@ TEST_F(QuietStores, IdleRegionsSendNothingButOneBeatForEachPairOfStores) {
   for (std::size_t i = 0; i < kStores; ++i) EXPECT_EQ(count, CountQuiet(i));
   const std::uint64_t events = world_.events();
   const std::uint64_t sent = SentIn(Seconds(10));
-  EXPECT_GE(sent, 580u);
-  EXPECT_LE(sent, 620u);
+  EXPECT_GE(sent, 390u);
+  EXPECT_LE(sent, 410u);
   // A beat, its way through two executors, its arrival, housekeeping: the number of regions is not
   // in it. (Their ticks alone would be 20 a second for each of three replicas.)
   EXPECT_LT(world_.events() - events, 10'000u);
@@ -106,6 +118,66 @@ TEST_F(QuietStores, WithoutTheOptionRegionsHaveHeartbeatsOfTheirOwn) {
   world_.RunFor(Seconds(6));
   EXPECT_EQ(0u, CountQuiet(0));
   EXPECT_GT(SentIn(Seconds(10)), 20u * 2 * 2 * 90);
+}
+
+TEST_F(QuietStores, ASleepingLeaderReadsWithoutARoundAndSleepsOn) {
+  Begin(1);
+  const std::size_t leader = AwaitLeaderOf(0);
+  world_.RunFor(Seconds(60));
+  EXPECT_TRUE(ReadsAtOnce(leader, 0));
+  Kill((leader + 1) % kStores);
+  world_.RunFor(Seconds(60));
+  EXPECT_TRUE(ReadsAtOnce(leader, 0));
+  EXPECT_EQ(1u, CountQuiet(leader));
+  Kill((leader + 2) % kStores);
+  world_.RunFor(options_.lease);
+  EXPECT_FALSE(ReadsAtOnce(leader, 0));
+}
+
+TEST_F(QuietStores, APledgeEndsWithTheProcessThatGaveIt) {
+  Begin(1);
+  const std::size_t leader = AwaitLeaderOf(0);
+  const std::size_t follower = (leader + 1) % kStores;
+  Kill((leader + 2) % kStores);
+  world_.RunFor(Seconds(5));
+  ASSERT_TRUE(HasLease(leader, 0));
+  Kill(follower);
+  Start(follower);
+  EXPECT_TRUE(world_.RunUntil([&] { return !HasLease(leader, 0); }, options_.vote_refusal));
+  world_.RunFor(Seconds(5));
+  ReadsAtOnce(AwaitLeaderOf(0), 0);  // Its round brings new pledges, if nothing else has.
+  world_.RunFor(Seconds(5));
+  EXPECT_TRUE(HasLease(AwaitLeaderOf(0), 0));
+}
+
+TEST_F(QuietStores, ABusyLeaderSendsNoHeartbeats) {
+  Begin(1);
+  const std::size_t leader = AwaitLeaderOf(0);
+  world_.RunFor(Seconds(5));
+  const std::uint64_t idle = SentIn(Seconds(9));
+  constexpr std::uint64_t kWrites = 30;
+  const std::uint64_t before = network_.counts().sent;
+  for (std::uint64_t i = 0; i < kWrites; ++i) {
+    Put(leader, 0, "k", "v", [](const WriteOutcome& outcome) { EXPECT_EQ(outcome.index(), 0u); });
+    world_.RunFor(Milliseconds(300));
+    EXPECT_TRUE(ReadsAtOnce(leader, 0));
+  }
+  // An append to each follower, and its answer. A beat more or less may fall into the time.
+  EXPECT_LE(network_.counts().sent - before, idle + 4 * kWrites + 6);
+}
+
+TEST_F(QuietStores, RegionsSleepAgainAfterAPartition) {
+  const std::uint64_t count = Regions() / 10;
+  Begin(count);
+  world_.RunFor(Seconds(6));
+  network_.Partition({StoreId(1)}, {StoreId(2), StoreId(3)});
+  world_.RunFor(Seconds(2));
+  EXPECT_EQ(count, Leaders()[1] + Leaders()[2]);
+  world_.RunFor(Seconds(20));
+  network_.HealAll();
+  world_.RunFor(Seconds(3));
+  for (std::size_t i = 0; i < kStores; ++i) EXPECT_EQ(count, CountQuiet(i));
+  EXPECT_EQ(count, CountLed());
 }
 
 }  // namespace

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <atomic>
 #include <cstdint>
 #include <memory>
@@ -9,6 +10,7 @@
 #include "base/ids.h"
 #include "base/mutex.h"
 #include "base/time.h"
+#include "store/pledge.h"
 #include "store/region.h"
 
 namespace rutile::store {
@@ -29,6 +31,7 @@ struct GateState {
   std::uint64_t generation = 0;
   // The engine holds one state of the region, not parts of two.
   bool whole = false;
+  bool is_retired = false;  // It takes no further part.
 };
 
 // A reader under the lease takes three steps in this order: ready_term(), its engine snapshot,
@@ -42,14 +45,21 @@ class ReadGate {
   explicit ReadGate(GateState initial) : state_(std::move(initial)) {}
 
   // `ready`: the leader's engine holds all that a reader of any replica may have been shown.
-  void Publish(GateState state, bool ready) {
+  // `backing`, if there is one, prolongs the lease, if there is one.
+  void Publish(const std::shared_ptr<const Region>& region, const GateState& state, bool ready,
+               const std::shared_ptr<const Backing>& backing) {
     const std::uint64_t term = ready && state.lease_until ? state.term.value() : 0;
     // Shut first, opened last: whoever sees it open finds at least the state that it was opened
     // with.
     if (term == 0) ready_term_.store(0, std::memory_order_release);
     {
       MutexLock lock(mutex_);
-      state_ = std::move(state);
+      // Pointers are copied only when they change: that takes longer than all the rest.
+      std::shared_ptr<const Region> kept = std::move(state_.region);
+      if (kept != region) kept = region;
+      if (backing_ != backing) backing_ = backing;
+      state_ = state;
+      state_.region = std::move(kept);
     }
     if (term != 0) ready_term_.store(term, std::memory_order_release);
   }
@@ -57,13 +67,18 @@ class ReadGate {
   Term ready_term() const { return Term(ready_term_.load(std::memory_order_acquire)); }
   GateState Get() const {
     MutexLock lock(mutex_);
-    return state_;
+    GateState state = state_;
+    if (state.lease_until && backing_ != nullptr) {
+      state.lease_until = std::max(*state.lease_until, backing_->LeaseUntil());
+    }
+    return state;
   }
 
  private:
   std::atomic<std::uint64_t> ready_term_ = 0;
   mutable Mutex mutex_;
   GateState state_ GUARDED_BY(mutex_);
+  std::shared_ptr<const Backing> backing_ GUARDED_BY(mutex_);
 };
 
 }  // namespace rutile::store

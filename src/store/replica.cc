@@ -50,10 +50,7 @@ raft::HardState HardStateOf(const wal::RegionLog& log) {
   return state.value();
 }
 
-}  // namespace
-
-raft::Options Replica::RaftOptions(const ReplicaOptions& options, PeerId self,
-                                   raft::Observer* observer) {
+raft::Options RaftOptions(const ReplicaOptions& options, PeerId self, raft::Observer* observer) {
   return {.id = self,
           .election_ticks = options.election_ticks,
           .heartbeat_ticks = options.heartbeat_ticks,
@@ -67,11 +64,12 @@ raft::Options Replica::RaftOptions(const ReplicaOptions& options, PeerId self,
           .max_backlog_bytes = options.max_backlog_bytes,
           .apply_before_durable = options.apply_before_durable,
           .quiet = options.quiet_groups,
+          .node_leases = options.quiet_groups,
           .priority = options.leader_priority,
           .observer = observer};
 }
 
-raft::Raft::Start Replica::RaftStart(const Region& region, const Recovered& recovered) {
+raft::Raft::Start RaftStart(const Region& region, const RecoveredReplica& recovered) {
   raft::Raft::Start start;
   start.hard_state = HardStateOf(recovered.log);
   start.configuration = ConfigurationOf(region);
@@ -87,6 +85,8 @@ raft::Raft::Start Replica::RaftStart(const Region& region, const Recovered& reco
   start.tail = raft::LogTail::Recover(std::move(tail));
   return start;
 }
+
+}  // namespace
 
 Replica::Replica(const ReplicaOptions& options, const Parts& parts, Host& host, Region region,
                  PeerId self, std::uint64_t seed, const Recovered& recovered,
@@ -116,11 +116,13 @@ Replica::Replica(const ReplicaOptions& options, const Parts& parts, Host& host, 
               .clock = &parts.clock,
               .metrics = &parts.log_metrics,
               .watcher = parts.data_watcher,
-              .background = &parts.background},
+              .background = &parts.background,
+              .group = &parts.apply_group},
              parts.engine, parts.files, parts.apply_executor, std::move(machine), recovered.applied,
              ApplyCallbacks()) {
   if (recovered.install_pending) installing_ = recovered.log.base;
   split_.replay_to = recovered.replay_to;
+  may_hasten_from_ = parts.clock.Now() + options.vote_refusal;
   addresses_.Learn(*region_);
   addresses_.Learn(recovered.resident);
 }
@@ -134,7 +136,7 @@ std::shared_ptr<Replica> Replica::Create(const ReplicaOptions& options, const Pa
   replica->apply_.SetOwner(replica);
   if (recovered.install_pending) {
     replica->apply_.PushInstall(recovered.log.base);
-    replica->apply_.MayInstall();
+    parts.executor.Post(replica->WhileAlive([&apply = replica->apply_] { apply.MayInstall(); }));
   }
   return replica;
 }
@@ -168,31 +170,30 @@ ApplyQueue::Callbacks Replica::ApplyCallbacks() {
                               bool is_stuck) { OnApplyDamage(status, is_stuck); }};
 }
 
-void Replica::Start() {
-  parts_.executor.Post(WhileAlive([this] {
-    heard_leader_ = parts_.clock.Now();
-    next_collect_ = parts_.clock.Now() + options_.log_collect_every;
-    TellLiveness();
-    Tick();
-  }));
-}
-
-void Replica::Tick() {
-  if (retired_) return;
-  ticks_ = !raft_.is_quiet();
-  if (!ticks_) return;  // Until Handle() finds it awake.
-  parts_.executor.PostAfter(options_.tick, WhileAlive([this] { Tick(); }));
+bool Replica::Tick() {
+  ticks_ = NeedsTicks();
+  if (!ticks_ && !retired_) CollectLog();
+  if (!ticks_) return false;  // Until Handle() finds it awake.
+  HeedLiveness();
   HeedLogMemory();
   WatchLog();
   const Instant now = parts_.clock.Now();  // After all that tells the core a time.
+  HeedPledge(now);
+  HeedBacking(now);
   Handle(raft_.Tick(now));
   Unpark();
   AskIfSilent();
-  if (now < next_collect_ && !RUTILE_BUGGIFY("buggify store: the log is collected early")) return;
-  next_collect_ = now + options_.log_collect_every;
-  CollectLog();
+  if (now >= next_collect_ || RUTILE_BUGGIFY("buggify store: the log is collected early")) {
+    next_collect_ = now + options_.log_collect_every;
+    CollectLog();
+  }
+  return true;
 }
 
+// A leader whose own disk is late commits by the others' disks, and the region stands still with
+// the next of them that fails. So while the log of this store is late its replicas have the
+// lowest priority: they hand over to whoever has kept up, and do not come back before the disk
+// has been well for a while. Where all stores are late it changes nothing.
 void Replica::WatchLog() {
   if (options_.late_log == Duration::zero()) return;
   const Instant now = parts_.clock.Now();
@@ -217,7 +218,7 @@ void Replica::WatchLog() {
 void Replica::SetPriority() {
   std::int32_t priority = options_.leader_priority;
   if (log_is_late_) priority = kLateLogPriority;
-  if (damaged_) priority = kDamagedPriority;
+  if (rebuild_.is_damaged) priority = kDamagedPriority;
   Handle(raft_.SetPriority(parts_.clock.Now(), priority));
 }
 
@@ -275,11 +276,16 @@ void Replica::Enqueue(WriteRequest request) {
   }
 }
 
-void Replica::OnMessage(StoreId from, raft::Message message) {
-  parts_.executor.Dispatch(WhileAlive([this, from, message = std::move(message)]() mutable {
+void Replica::OnMessage(StoreId from, raft::Message message, std::uint64_t pledge) {
+  parts_.executor.Dispatch(WhileAlive([this, from, pledge, message = std::move(message)]() mutable {
     if (!Takes(message)) return;
     if (message.snapshot && MayLoseParts()) return KeepParts(from, std::move(message));
     Hear(from, message);
+    HeedLiveness();
+    if (pledge != 0) TakePledge(from, message, pledge);
+    if (message.type == raft::MessageType::kPreVote || message.type == raft::MessageType::kVote) {
+      HearCandidate(message);
+    }
     if (!message.slice.empty()) HeedLogMemory();
     if (message.type == raft::MessageType::kReadIndex && message.context) {
       // As close to the core's own answer as this: see raft::Message::context.
@@ -300,26 +306,9 @@ void Replica::TransferLeadership(PeerId to) {
   }));
 }
 
-void Replica::OnStoreLiveness(StoreId store, bool live) {
-  parts_.executor.Post(WhileAlive([this, store, live] {
-    const Peer* peer = region_->PeerOn(store);
-    if (peer == nullptr || retired_) return;
-    Handle(raft_.OnPeerLiveness(parts_.clock.Now(), peer->id, live));
-  }));
-}
-
-void Replica::TellLiveness() {
-  if (!options_.quiet_groups) return;
-  for (const Peer& peer : region_->peers) {
-    if (peer.id == self_) continue;
-    const bool live = host_.IsLive(peer.store);
-    Handle(raft_.OnPeerLiveness(parts_.clock.Now(), peer.id, live));
-  }
-}
-
 void Replica::CollectIfQuiet() {
   parts_.executor.Post(WhileAlive([this] {
-    if (raft_.is_quiet() && !retired_) CollectLog();
+    if (!ticks_ && !retired_) CollectLog();
   }));
 }
 
@@ -350,6 +339,7 @@ std::optional<RegionError> Replica::Refusal(const std::optional<RegionEpoch>& ep
 }
 
 void Replica::FlushWrites() {
+  RouseForClient();
   std::vector<WriteRequest> requests;
   {
     MutexLock lock(mutex_);
@@ -416,6 +406,8 @@ void Replica::FlushWrites() {
   Handle(std::move(effects));
 }
 
+// While nobody leads, requests wait a moment for somebody to: a client that is sent away has
+// nowhere to go, and comes back with ever longer pauses. Returns whether there is room to wait.
 bool Replica::MayPark() {
   if (raft_.leader() != PeerId() || raft_.poisoned()) return false;
   const std::size_t parked = parked_writes_.size() + parked_reads_.size();
@@ -424,6 +416,7 @@ bool Replica::MayPark() {
   return parts_.clock.Now() < parked_until_;
 }
 
+// Takes parked requests up again when a leader is known, or refuses them when their time is up.
 void Replica::Unpark() {
   if (parked_writes_.empty() && parked_reads_.empty()) return;
   std::vector<WriteRequest> writes;
@@ -455,17 +448,18 @@ void Replica::FlushDurable() {
 }
 
 void Replica::FlushApplied() {
-  const bool changed = TakeRegion();
-  if (retired_) return TellRegion();
   Index index;
   {
     MutexLock lock(mutex_);
     index = *applied_;
     applied_.reset();
   }
+  // After the index: a descriptor that came in between would wait for the next entry.
+  const bool changed = TakeRegion();
+  if (retired_) return TellRegion();
   if (changed) {
     TellRemoved(*std::exchange(region_, split_.left));
-    split_.applied_at = index;
+    split_.applied_at = raft_.tail().applying();  // The descriptor may be newer than `index`.
     addresses_.Learn(*region_);
     addresses_.Forget(*region_);
   }
@@ -511,6 +505,7 @@ void Replica::Handle(raft::Effects effects) {
                {"reason", effects.poisoned});
     poisoned_.store(true, std::memory_order_relaxed);
     proposals_.Abandon("its replica on this store takes no further part");
+    parts_.beat.NoteTrouble();  // Its followers may sleep.
     host_.OnReplicaStopped(*this);
   }
   if (effects.state_changed) {
@@ -522,23 +517,19 @@ void Replica::Handle(raft::Effects effects) {
   }
   NoteCachedLog();
   committed_.store(raft_.tail().committed().value(), std::memory_order_relaxed);
-  if (!raft_.is_quiet() && !ticks_) {
-    RUTILE_SOMETIMES(true, "store: a quiet region wakes");
-    ticks_ = true;
-    heard_leader_ = parts_.clock.Now();  // Nobody had to speak until now.
-    parts_.executor.PostAfter(options_.tick, WhileAlive([this] { Tick(); }));
-  }
+  KeepTicking();
 }
 
 void Replica::PublishGate() {
-  GateState state{.region = region_,
-                  .self = self_,
+  RenewBacking();
+  GateState state{.self = self_,
                   .term = raft_.term(),
                   .is_leader = raft_.is_leader() && !retired_,
                   .leader = retired_ ? PeerId() : raft_.leader(),
                   .lease_until = {},
                   .generation = Generation(),
-                  .whole = !installing_ && !retired_};
+                  .whole = !installing_ && !retired_,
+                  .is_retired = retired_};
   const raft::LogTail& tail = raft_.tail();
   // The state machine has what earlier leaders acknowledged once it has applied something of this
   // leader's term (Raft 6.4).
@@ -548,7 +539,7 @@ void Replica::PublishGate() {
   // What is committed becomes known to followers, and through them to their readers, before it is
   // applied here. Nobody but a reader can tell, so it matters only where followers serve reads.
   const bool ready = followers_read_ != state.term || tail.applied() == tail.committed();
-  gate_.Publish(std::move(state), ready);
+  gate_.Publish(region_, state, ready, backing_);
 }
 
 void Replica::SubmitWrite(raft::LogWrite write, bool installs) {
@@ -588,7 +579,7 @@ void Replica::SendMessages(const raft::Messages& messages) {
     if (RUTILE_BUGGIFY("buggify store: a message to a peer is dropped")) continue;
     if (const std::optional<Peer> peer = addresses_.Find(message.to)) {
       if (!message.slice.empty()) parts_.log_metrics.appends.Add();
-      host_.SendRaft(region_id_, *peer, message);
+      host_.Send(peer->store, Encode(region_id_, message, PledgeWith(message, *peer)));
     }
   }
 }

@@ -2,40 +2,24 @@
 
 #include <atomic>
 #include <cstdint>
-#include <deque>
 #include <map>
 #include <memory>
 #include <string>
 #include <string_view>
 #include <vector>
 
-#include "base/ids.h"
-#include "base/log.h"
 #include "base/mutex.h"
-#include "base/random.h"
-#include "base/task.h"
-#include "base/time.h"
-#include "engine/kv_engine.h"
-#include "env/env.h"
 #include "raft/raft.h"
-#include "store/admission.h"
 #include "store/apply_queue.h"
-#include "store/disk_guard.h"
 #include "store/log_ages.h"
-#include "store/log_memory.h"
-#include "store/member_change.h"
 #include "store/options.h"
 #include "store/peer_addresses.h"
 #include "store/proposals.h"
 #include "store/read_gate.h"
-#include "store/region.h"
-#include "store/region_error.h"
 #include "store/replica_host.h"
 #include "store/replica_parts.h"
 #include "store/replica_requests.h"
 #include "store/replica_status.h"
-#include "store/state_machine.h"
-#include "wal/wal.h"
 
 namespace rutile::store {
 
@@ -46,7 +30,7 @@ namespace rutile::store {
 // Lives as long as somebody holds it: the store, and for a call whoever was given it. Its own tasks
 // know it weakly: they keep it alive while they run, and do nothing when it is gone. So it ends
 // with the store, or when it was retired and the last such call returns.
-class Replica : public std::enable_shared_from_this<Replica> {
+class Replica final : public Ticker::Client, public std::enable_shared_from_this<Replica> {
  public:
   using Parts = ReplicaParts;
   using Host = ReplicaHost;
@@ -62,12 +46,11 @@ class Replica : public std::enable_shared_from_this<Replica> {
   Replica(const ReplicaOptions& options, const Parts& parts, Host& host, Region region, PeerId self,
           std::uint64_t seed, const Recovered& recovered,
           std::unique_ptr<StateMachine> machine);  // Create() does the rest.
-  ~Replica();
+  ~Replica() override;
   Replica(const Replica&) = delete;
   Replica& operator=(const Replica&) = delete;
 
-  // Begins to tick. Call once.
-  void Start();
+  void Start();  // Without it the replica begins when it is asked, or roused by its Ticker.
 
   // --- Any thread.
 
@@ -75,10 +58,10 @@ class Replica : public std::enable_shared_from_this<Replica> {
   void Write(WriteRequest request);
   void Read(ReadRequest request);
   // From the store `from`; zero for a message of this store to its own replica.
-  void OnMessage(StoreId from, raft::Message message);
+  void OnMessage(StoreId from, raft::Message message, std::uint64_t pledge = 0);
   void TransferLeadership(PeerId to);
   void GoOnAlone(UniqueFunction<void(Status)> done);  // See Store::GoOnAlone.
-  void OnStoreLiveness(StoreId store, bool live);     // Another one has died, or lives.
+  void OnPledgeQuery(const PledgeQuery& query);
   // Its log keeps old segments alive: a replica whose clock is stopped lets go of what it may.
   void CollectIfQuiet();
   void ChangeMembers(ChangeRequest request);
@@ -100,7 +83,7 @@ class Replica : public std::enable_shared_from_this<Replica> {
   // Nothing if the replica is retired by then.
   void CollectStatus(UniqueFunction<void(std::optional<ReplicaStatus>)> done);
   GateState gate() const { return gate_.Get(); }
-  std::atomic<std::uint64_t>& requests() { return requests_; }  // Of clients, so far.
+  std::atomic<std::uint64_t>& requests() { return requests_; }  // See Store::TakeRequests().
   Term ready_term() const { return gate_.ready_term(); }        // See ReadGate.
   MarksCache& marks() { return apply_.marks(); }
   void LookAt(Index at, ApplyQueue::Look look) { apply_.PushLook(at, std::move(look)); }
@@ -120,9 +103,6 @@ class Replica : public std::enable_shared_from_this<Replica> {
  private:
   using Reads = std::vector<ReadRequest>;  // That asked together.
 
-  static raft::Options RaftOptions(const ReplicaOptions& options, PeerId self,
-                                   raft::Observer* observer);
-  static raft::Raft::Start RaftStart(const Region& region, const Recovered& recovered);
   ApplyQueue::Callbacks ApplyCallbacks();
 
   // A task that does nothing once the replica is gone.
@@ -139,15 +119,31 @@ class Replica : public std::enable_shared_from_this<Replica> {
   void BeginRetirement();
   void EndRequests();
   void MaybeRetired();
-  // Learns who says this from where, and tells who was removed.
   void Hear(StoreId from, const raft::Message& message);
-  // Whether the core may be given the message. One that was retired, or waits, takes less.
   bool Takes(const raft::Message& message) const;
   void AskIfSilent();
   void NoteMended();
+  void StopForGood();  // Takes no further part; MaybeRetired() says when that is so.
 
-  // Takes no further part; MaybeRetired() says when that is so.
-  void StopForGood();
+  // --- replica_sleep.cc
+  void Rouse() override;
+  void RouseForClient();
+  bool GiveWay() override;
+  bool NeedsTicks() const;
+  void KeepTicking();
+  bool IsSuccessor() const;
+  void HastenElection();  // If the leader's store is dead, or no leader is known.
+  void HeedLiveness();    // Tells the core if it may have changed.
+  void TellLiveness();
+
+  // --- replica_pledge.cc
+  std::uint64_t PledgeWith(const raft::Message& message, const Peer& to);  // The epoch, or zero.
+  void HeedPledge(Instant now);
+  void HearCandidate(const raft::Message& message);
+  void EndPledge();
+  void RenewBacking();
+  void TakePledge(StoreId from, const raft::Message& message, std::uint64_t epoch);
+  void HeedBacking(Instant now);
 
   // --- replica_split.cc
   void ProposeSplit(SplitRequest request);
@@ -159,7 +155,6 @@ class Replica : public std::enable_shared_from_this<Replica> {
   void TellRegion();
   bool MustReplay() const;      // See LastSplit::replay_to.
   bool MayBeSplitting() const;  // By what is committed.
-  // Whether a log that begins with a snapshot would leave out a split that the engine may forget.
   bool MayLoseParts() const;
   void KeepParts(StoreId from, raft::Message message);  // Takes it in when that is not so.
   void LeadParts();
@@ -189,27 +184,19 @@ class Replica : public std::enable_shared_from_this<Replica> {
   // What has been admitted takes its place in the queue.
   void Enqueue(WriteRequest request);
   void Enqueue(ReadRequest request);
-  void Tick();
-  void TellLiveness();
+  bool Tick() override;
   void TellRemoved(const Region& before, int times = 5);
   void FlushWrites();
   void FlushReads();
   void FlushDurable();
   void FlushApplied();
-  // A leader whose own disk is late commits by the others' disks, and the region stands still with
-  // the next of them that fails. So while the log of this store is late its replicas have the
-  // lowest priority: they hand over to whoever has kept up, and do not come back before the disk
-  // has been well for a while. Where all stores are late it changes nothing.
   void WatchLog();
-  // Likewise for who has damaged data.
-  void SetPriority();
+  void SetPriority();  // Low with a late log or damaged data.
 
-  // Carries out what the core asks for.
-  void Handle(raft::Effects effects);
+  void Handle(raft::Effects effects);  // Carries out what the core asks for.
   void PublishGate();
   std::uint64_t Generation() const { return raft_.term().value() + installs_; }  // Never falls.
   void NoteForwardedReads(const raft::Messages& messages);
-  // What this store has to say to what readers ask of the leader's; lists, as WriteList has them.
   std::string AnswerQuestions(std::string_view questions);
   // `installs`: with it the log begins after a snapshot.
   void SubmitWrite(raft::LogWrite write, bool installs);
@@ -220,16 +207,13 @@ class Replica : public std::enable_shared_from_this<Replica> {
   void OnReadReady(raft::ReadReady ready);
   void ServeReads();
   std::optional<RegionError> Refusal(const std::optional<RegionEpoch>& epoch, PeerId peer) const;
-  // While nobody leads, requests wait a moment for somebody to: a client that is sent away has
-  // nowhere to go, and comes back with ever longer pauses. Returns whether there is room to wait.
   bool MayPark();
-  // Takes parked requests up again when a leader is known, or refuses them when their time is up.
   void Unpark();
   NotLeader NotLeaderError() const;
   NotLeader NotLeaderIn(const Region& region, PeerId leader) const;  // Any thread.
 
   // Constant after construction.
-  const ReplicaOptions options_;
+  const ReplicaOptions& options_;  // The store's.
   const Parts parts_;
   Host& host_;
   const RegionId region_id_;
@@ -241,12 +225,7 @@ class Replica : public std::enable_shared_from_this<Replica> {
   PeerAddresses addresses_;
   Instant heard_leader_ = {};  // Or asked whether there is one.
   bool retired_ = false;
-  bool damaged_ = false;                  // See HeedDamage().
-  bool cannot_apply_ = false;             // For that reason.
-  std::uint64_t rebuild_number_ = 0;      // Of the last RebuildQuery.
-  PeerId spared_ = {};                    // Who was last given a RebuildPermit,
-  Instant spared_until_ = {};             // and how long nobody else is.
-  bool starts_over_ = false;              // With a log and data that are empty.
+  Rebuild rebuild_;
   std::optional<Region> applied_region_;  // Once apply has stopped.
   Region last_news_ = {};                 // The newest that this peer was told, if any.
   bool told_retired_ = false;
@@ -260,12 +239,17 @@ class Replica : public std::enable_shared_from_this<Replica> {
   std::vector<WriteRequest> parked_writes_;
   std::vector<ReadRequest> parked_reads_;
   Instant parked_until_ = {};
-  bool ticks_ = true;  // A tick is due.
+  bool ticks_ = false;               // It is on its Ticker's list.
+  std::uint64_t liveness_seen_ = 0;  // NodeBeat::changes() when the core was last told.
+  Instant may_hasten_from_ = {};
+  std::optional<Pledge> pledge_;            // That it has given,
+  Instant asked_leader_ = {};               // and when it last asked whether it is still needed.
+  std::shared_ptr<const Backing> backing_;  // Of a leader.
   Instant next_collect_ = {};
   Instant log_late_until_ = {};
   bool log_is_late_ = false;
   // Applied positions by the engine's sequence: what the log may forget once the engine is flushed.
-  std::deque<std::pair<std::uint64_t, Index>> applied_at_;
+  raft::RingQueue<std::pair<std::uint64_t, Index>> applied_at_;
   Index flushed_applied_ = {};
   LogAges log_ages_;
   bool held_back_ = false;           // As a follower: for want of memory.

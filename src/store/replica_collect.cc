@@ -13,7 +13,7 @@
 namespace rutile::store {
 
 void Replica::CollectLog() {
-  const bool all = RUTILE_BUGGIFY("buggify store: all that may be evicted is");
+  const bool all = raft_.is_quiet() || RUTILE_BUGGIFY("buggify store: all that may be evicted is");
   parts_.log_memory.NoteEvicted(raft_.Evict(all ? 0 : options_.cached_log_bytes));
   NoteCachedLog();
   const std::uint64_t durable_sequence = parts_.engine.DurableSequence();
@@ -25,6 +25,12 @@ void Replica::CollectLog() {
   const std::uint64_t last = tail.last().index.value();
   Index keep_from(last - std::min(last, options_.kept_log_entries));
   if (raft_.is_leader()) keep_from = std::max(keep_from, raft_.LowestMatch());
+  // A group sleeps only when each member on a live store has the whole log.
+  const bool all_have =
+      raft_.is_quiet() && std::ranges::all_of(region_->peers, [this](const Peer& peer) {
+        return peer.id == self_ || parts_.beat.IsLive(peer.store);
+      });
+  if (all_have) keep_from = tail.last().index;
   const Index target = std::min({flushed_applied_, keep_from, tail.durable(), tail.applied()});
   if (target <= tail.base().index) return;
   const Index wanted = KeepForSnapshots(target);

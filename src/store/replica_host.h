@@ -18,7 +18,7 @@ class Replica;
 class ReplicaHost {
  public:
   virtual ~ReplicaHost() = default;
-  virtual void SendRaft(RegionId region, const Peer& to, const raft::Message& message) = 0;
+  virtual void Send(StoreId to, std::string message) = 0;
   virtual void SendSnapshot(RegionId region, PeerId from, const Peer& to, Term term) = 0;
   // It would do `to` no good any more. OnSnapshotSent() follows if it was on its way.
   virtual void DropSnapshot(RegionId region, PeerId to) = 0;
@@ -37,15 +37,12 @@ class ReplicaHost {
   virtual void LeadParts(const std::vector<RegionId>& parts) = 0;
   // What the store's ReadAdmission says; on the replica's executor. Empty: nobody is there to.
   virtual std::string AdmitRead(RegionId region, std::string_view question) = 0;
-  virtual bool IsLive(StoreId store) const = 0;  // By its beat.
-  // The replica takes no further part in its region, and may have been its quiet leader.
+  // The replica takes no further part in its region.
   virtual void OnReplicaStopped(const Replica& replica) = 0;
   // Tells `peer` on store `to`, which does not know that it was removed.
   virtual void SendNews(StoreId to, PeerId peer, const Region& region) = 0;
   // Asks stores, which had members at least once, whether `self` is a member still.
   virtual void AskMembers(RegionId region, PeerId self, const std::vector<StoreId>& stores) = 0;
-  virtual void SendRebuildQuery(StoreId to, const RebuildQuery& query) = 0;
-  virtual void SendRebuildPermit(StoreId to, const RebuildPermit& permit) = 0;
   // Nothing of this replica is at work any more: it gives up its log and its data, and another
   // takes its place that begins with `state`.
   virtual void OnStartsOver(const Region& applied, PeerId self, const raft::HardState& state) = 0;

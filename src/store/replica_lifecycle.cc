@@ -39,6 +39,7 @@ void Replica::ChangeMembers(ChangeRequest request) {
 }
 
 void Replica::Change(ChangeRequest request) {
+  HeedLiveness();
   if (std::optional<RegionError> error = Refusal(request.epoch, request.peer)) {
     return request.done(std::move(*error));
   }
@@ -64,6 +65,7 @@ void Replica::Change(ChangeRequest request) {
   Handle(std::move(effects));
 }
 
+// Whether the core may be given the message. One that was retired, or waits, takes less.
 bool Replica::Takes(const raft::Message& message) const {
   if (retired_) return false;
   // A log from its very beginning, without the descriptor that was in force there, is of no use.
@@ -71,6 +73,7 @@ bool Replica::Takes(const raft::Message& message) const {
          !message.slice.prev.index.IsZero();
 }
 
+// Learns who says this from where, and tells who was removed.
 void Replica::Hear(StoreId from, const raft::Message& message) {
   if (from.IsZero()) return;
   addresses_.Learn(message.from, from);
@@ -217,7 +220,7 @@ void Replica::MaybeRetired() {
   told_retired_ = true;
   TakeRegion();
   TellRegion();
-  if (starts_over_) return host_.OnStartsOver(*applied_region_, self_, StateWithoutLog());
+  if (rebuild_.starts_over) return host_.OnStartsOver(*applied_region_, self_, StateWithoutLog());
   const bool told = last_news_.epoch.conf_version > applied_region_->epoch.conf_version;
   host_.OnRetired(self_, *applied_region_, told ? last_news_ : *applied_region_, is_removed_);
 }

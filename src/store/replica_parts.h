@@ -12,12 +12,15 @@
 #include "engine/kv_engine.h"
 #include "env/env.h"
 #include "raft/observer.h"
+#include "store/apply_group.h"
 #include "store/data_watcher.h"
 #include "store/disk_guard.h"
 #include "store/log_memory.h"
 #include "store/log_metrics.h"
+#include "store/node_beat.h"
 #include "store/region.h"
 #include "store/state_machine.h"
+#include "store/ticker.h"
 #include "wal/wal.h"
 
 namespace rutile::store {
@@ -30,7 +33,10 @@ struct ReplicaParts {
   wal::LogWriter& log_writer;
   wal::Wal& wal;
   Executor& executor;
+  Ticker& ticker;
+  NodeBeat& beat;
   Executor& apply_executor;
+  ApplyGroup& apply_group;
   Executor& background;
   Logger& logger;
   LogMemory& log_memory;  // Of all regions together, as the next two.
@@ -71,6 +77,16 @@ struct EndOfReplica {
   bool buried = false;  // Leaves a tombstone.
   Region last = {};
   std::vector<DataRange> ranges = {};
+};
+
+// Where a replica stands with damaged data, its own and those of its followers.
+struct Rebuild {
+  bool is_damaged = false;
+  bool cannot_apply = false;  // For that reason.
+  bool starts_over = false;   // With a log and data that are empty.
+  std::uint64_t number = 0;   // Of the last RebuildQuery.
+  PeerId spared = {};         // Who was last given a RebuildPermit,
+  Instant spared_until = {};  // and how long nobody else is.
 };
 
 }  // namespace rutile::store

@@ -22,6 +22,7 @@ void Replica::Enqueue(ReadRequest request) {
 }
 
 void Replica::FlushReads() {
+  RouseForClient();
   Reads reads;
   {
     MutexLock lock(mutex_);
@@ -61,6 +62,7 @@ void Replica::FlushReads() {
   Handle(raft_.ReadIndex(parts_.clock.Now(), id, std::move(context)));
 }
 
+// What this store has to say to what readers ask of the leader's; lists, as WriteList has them.
 std::string Replica::AnswerQuestions(std::string_view questions) {
   std::vector<std::string> answers;
   for (const std::string& question : ReadList(questions)) {

@@ -39,14 +39,14 @@ void Replica::OnApplyDamage(const Status& status, bool is_stuck) {
   const bool is_alone = gate_.Get().region->peers.size() == 1;
   if (region_id_ < kFirstUserRegion || is_alone) return host_.OnFailure(status);
   parts_.executor.Post(WhileAlive([this] {
-    cannot_apply_ = true;
+    rebuild_.cannot_apply = true;
     HeedDamage(true);
   }));
 }
 
 void Replica::HeedDamage(bool is_damaged) {
-  is_damaged = is_damaged || cannot_apply_;
-  if (retired_ || std::exchange(damaged_, is_damaged) == is_damaged) return;
+  is_damaged = is_damaged || rebuild_.cannot_apply;
+  if (retired_ || std::exchange(rebuild_.is_damaged, is_damaged) == is_damaged) return;
   SetPriority();
   if (is_damaged) AskForRebuild();
 }
@@ -55,43 +55,45 @@ void Replica::HeedDamage(bool is_damaged) {
 // there.
 bool Replica::MayStartOver() const {
   if (MustReplay()) return false;
-  return damaged_ && !retired_ && !raft_.is_leader() && (!installing_ || cannot_apply_);
+  return rebuild_.is_damaged && !retired_ && !raft_.is_leader() &&
+         (!installing_ || rebuild_.cannot_apply);
 }
 
 void Replica::AskForRebuild() {
-  if (retired_ || !damaged_) return;
+  if (retired_ || !rebuild_.is_damaged) return;
   parts_.executor.PostAfter(kAskAgain, WhileAlive([this] { AskForRebuild(); }));
   const std::optional<Peer> leader = addresses_.Find(raft_.leader());
   if (!MayStartOver() || !leader) return;
-  rebuild_number_ = random_.Next() >> 1;
-  host_.SendRebuildQuery(leader->store,
-                         {.region = region_id_, .peer = self_, .number = rebuild_number_});
+  rebuild_.number = random_.Next() >> 1;
+  host_.Send(leader->store,
+             Encode(RebuildQuery{.region = region_id_, .peer = self_, .number = rebuild_.number}));
 }
 
 void Replica::OnRebuildQuery(StoreId from, const RebuildQuery& query) {
   parts_.executor.Post(WhileAlive([this, from, query] {
     // Nor is it of use to ask who has damaged data, too.
-    if (retired_ || !raft_.is_leader() || damaged_) return;
+    if (retired_ || !raft_.is_leader() || rebuild_.is_damaged) return;
     const Instant now = parts_.clock.Now();
-    const bool is_next = query.peer == spared_ || now >= spared_until_;
+    const bool is_next = query.peer == rebuild_.spared || now >= rebuild_.spared_until;
     const bool can_spare = CanSpare(*region_, query.peer, ViewOf(raft_));
     RUTILE_SOMETIMES(!can_spare, "store: a damaged replica cannot be spared now");
     if (!can_spare || !is_next) return;
-    spared_ = query.peer;
-    spared_until_ = now + kOneAfterTheOther;
-    host_.SendRebuildPermit(from,
-                            {.region = region_id_, .peer = query.peer, .number = query.number});
+    rebuild_.spared = query.peer;
+    rebuild_.spared_until = now + kOneAfterTheOther;
+    host_.Send(from, Encode(RebuildPermit{
+                         .region = region_id_, .peer = query.peer, .number = query.number}));
   }));
 }
 
 void Replica::OnRebuildPermit(const RebuildPermit& permit) {
   parts_.executor.Post(WhileAlive([this, permit] {
-    if (!MayStartOver() || permit.number != rebuild_number_) return;
+    if (!MayStartOver() || permit.number != rebuild_.number) return;
     RUTILE_SOMETIMES(true, "store: a damaged replica starts over");
     RUTILE_LOG(parts_.logger, kWarn, "the replica's data are damaged: it gets them anew",
                {"region", ToString(region_id_)}, {"peer", ToString(self_)},
                {"last", ToString(raft_.tail().last())});
-    starts_over_ = true;
+    rebuild_.starts_over = true;
+    parts_.beat.Withdraw();
     StopForGood();
   }));
 }

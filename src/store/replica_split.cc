@@ -127,13 +127,14 @@ void Replica::TellRegion() {
 
 // What a damaged replica cannot apply it will never have.
 bool Replica::MustReplay() const {
-  return raft_.tail().applied() < split_.replay_to && !cannot_apply_ && !raft_.poisoned();
+  return raft_.tail().applied() < split_.replay_to && !rebuild_.cannot_apply && !raft_.poisoned();
 }
 
 bool Replica::MayBeSplitting() const {
   return raft_.tail().applying() > raft_.tail().applied() || MustReplay();
 }
 
+// Whether a log that begins with a snapshot would leave out a split that the engine may forget.
 bool Replica::MayLoseParts() const {
   return MayBeSplitting() || split_.begun > parts_.engine.DurableSequence();
 }

@@ -9,6 +9,11 @@
 namespace rutile::store {
 namespace {
 
+constexpr int kBeatsATimeout = 6;
+// Enough for some elections, and to ask whether the replica is a member still.
+constexpr int kTimeoutsATurn = 4;
+// Of a store with few regions nobody waits for the first tick.
+constexpr std::size_t kStartAtOnce = 256;
 constexpr Duration kMaintainEvery = Seconds(5);
 constexpr Duration kWatchDiskEvery = Seconds(1);
 
@@ -46,14 +51,23 @@ Store::Store(Options options, Parts parts, std::unique_ptr<wal::LogStreams> logs
       parts_.executors.log, parts_.clock, options_.log_writer,
       [this](const Status& status) { OnFailure(status); }, observer_.on_log_batch);
   beat_ = std::make_unique<NodeBeat>(
-      NodeBeat::Options{.interval = options_.replica.tick * options_.replica.heartbeat_ticks,
+      NodeBeat::Options{.interval = options_.replica.vote_refusal / kBeatsATimeout,
                         .timeout = options_.replica.vote_refusal},
       NodeBeat::Parts{
           .clock = parts_.clock,
           .executors = parts_.executors.regions,
           .send = [this](StoreId to, const Beat& beat) { parts_.transport.Send(to, Encode(beat)); },
-          .on_change = [this](StoreId store, bool live) { OnLiveness(store, live); }},
+          .on_change = [this](StoreId store, bool live) { OnLiveness(store, live); },
+          .may_support = options_.has_node_leases},
       parts_.random.Next());
+  for (Executor* executor : parts_.executors.regions) {
+    const Ticker::Options ticks{.tick = options_.replica.tick,
+                                .turn_ticks = kTimeoutsATurn * options_.replica.election_ticks};
+    tickers_.push_back(std::make_unique<Ticker>(ticks, *executor));
+  }
+  for (Executor* executor : parts_.executors.apply) {
+    apply_groups_.push_back(std::make_unique<ApplyGroup>(parts_.engine, *executor));
+  }
   sender_ = std::make_unique<SnapshotSender>(
       options_.replica, parts_.engine, parts_.clock, *parts_.executors.background,
       parts_.random.Next() >> 1,
@@ -89,10 +103,11 @@ void Store::Start() {
   started_ = true;
   for (auto& [id, replica] : replicas_) {
     GreetPeersOf(*replica->gate().region);
-    replica->Start();
+    if (!options_.replica.quiet_groups || replicas_.size() <= kStartAtOnce) replica->Start();
     // Removed before the process ended, and not destroyed yet.
     if (replica->gate().region->HasRemoved(replica->self())) replica->Retire();
   }
+  RouseReplicas();
   if (options_.replica.quiet_groups) beat_->Start();
   parts_.executors.background->PostAfter(kMaintainEvery, [this] { Maintain(); });
   parts_.executors.background->PostAfter(kWatchDiskEvery, [this] { WatchDisk(); });
@@ -160,7 +175,7 @@ void Store::WritePayload(const RequestHeader& header, std::string payload, Write
   }
   const std::shared_ptr<Replica> replica = Find(header.region);
   if (replica == nullptr) return done(RegionError(RegionNotFound{header.region}));
-  replica->requests().fetch_add(1, std::memory_order_relaxed);
+  CountRequest(*replica);
   replica->Write({.payload = std::move(payload),
                   .epoch = header.epoch,
                   .peer = header.peer,
@@ -176,19 +191,42 @@ std::optional<GateState> Store::Gate(RegionId region) const {
   return replica->gate();
 }
 
-std::map<RegionId, std::uint64_t> Store::RequestsSoFar() const {
+std::uint64_t Store::CountRequest(Replica& replica) {
+  if (replica.requests().fetch_add(1, std::memory_order_relaxed) == 0) {
+    MutexLock lock(mutex_);
+    asked_.push_back(replica.region_id());
+  }
+  return requests_.fetch_add(1, std::memory_order_relaxed);
+}
+
+std::map<RegionId, std::uint64_t> Store::TakeRequests() {
   std::map<RegionId, std::uint64_t> requests;
   MutexLock lock(mutex_);
-  for (const auto& [id, replica] : replicas_) requests[id] = replica->requests().load();
+  for (const RegionId id : std::exchange(asked_, {})) {
+    const auto found = replicas_.find(id);
+    if (found != replicas_.end()) requests[id] += found->second->requests().exchange(0);
+  }
   return requests;
 }
 
-std::vector<GateState> Store::Gates() const {
+std::vector<GateState> Store::Gates(RegionId after, std::size_t most) const {
+  constexpr std::size_t kAtOnce = 1024;  // Every request needs the lock.
   std::vector<GateState> gates;
-  MutexLock lock(mutex_);
-  gates.reserve(replicas_.size());
-  for (const auto& [id, replica] : replicas_) gates.push_back(replica->gate());
+  while (gates.size() < most) {
+    const std::size_t until = std::min(most, gates.size() + kAtOnce);
+    MutexLock lock(mutex_);
+    auto next = replicas_.upper_bound(gates.empty() ? after : gates.back().region->id);
+    for (; next != replicas_.end() && gates.size() < until; ++next) {
+      gates.push_back(next->second->gate());
+    }
+    if (next == replicas_.end()) break;
+  }
   return gates;
+}
+
+std::size_t Store::CountReplicas() const {
+  MutexLock lock(mutex_);
+  return replicas_.size() - replicas_.count(kPlacementRegion);
 }
 
 void Store::TransferLeadership(RegionId region, PeerId to) {
@@ -265,11 +303,10 @@ void Store::SendDatagram(StoreId to, const Datagram& datagram) {
   parts_.transport.Send(to, Encode(datagram));
 }
 
-void Store::SendRaft(RegionId region, const Peer& to, const raft::Message& message) {
-  parts_.transport.Send(to.store, Encode(RaftEnvelope{.region = region, .message = message}));
-}
+void Store::Send(StoreId to, std::string message) { parts_.transport.Send(to, std::move(message)); }
 
 void Store::Receive(StoreId from, std::string_view bytes) {
+  log_metrics_.messages.Add();
   Result<PeerMessage> decoded = DecodePeerMessage(bytes, &log_memory_);
   if (!decoded.ok()) {
     RUTILE_LOG(parts_.logger, kWarn, "a message from another store was dropped",
@@ -282,7 +319,7 @@ void Store::Receive(StoreId from, std::string_view bytes) {
     if (envelope->message.type == raft::MessageType::kSnapshot) return;
     const std::shared_ptr<Replica> replica = Find(envelope->region);
     if (replica != nullptr && replica->self() == envelope->message.to) {
-      replica->OnMessage(from, std::move(envelope->message));
+      replica->OnMessage(from, std::move(envelope->message), envelope->pledge);
     } else {
       ReceiveStray(from, replica.get(), std::move(*envelope));
     }
@@ -293,6 +330,8 @@ void Store::Receive(StoreId from, std::string_view bytes) {
     parts_.executors.background->Post([this, reply = *reply] { sender_->OnReply(reply); });
   } else if (const auto* beat = std::get_if<Beat>(&message)) {
     beat_->OnBeat(from, *beat);
+  } else if (const auto* pledged = std::get_if<PledgeQuery>(&message)) {
+    ReceivePledgeQuery(from, *pledged);
   } else if (const auto* query = std::get_if<MembershipQuery>(&message)) {
     AnswerQuery(from, *query);
   } else if (auto* news = std::get_if<MembershipNews>(&message)) {
@@ -362,20 +401,34 @@ void Store::OnLiveness(StoreId store, bool live) {
   RUTILE_LOG(parts_.logger, kInfo, live ? "another store lives" : "another store is silent",
              {"store", ToString(store)});
   MutexLock lock(mutex_);
-  for (auto& [id, replica] : replicas_) {
-    // By the gate's region, which may be a little older than the replica's own.
-    if (replica->gate().region->PeerOn(store) != nullptr) replica->OnStoreLiveness(store, live);
+  RouseReplicas();
+}
+
+void Store::RouseReplicas() {
+  std::vector<std::deque<std::weak_ptr<Ticker::Client>>> lanes(tickers_.size());
+  for (const auto& [id, replica] : replicas_) lanes[id.value() % lanes.size()].push_back(replica);
+  for (std::size_t i = 0; i < lanes.size(); ++i) tickers_[i]->RouseAll(std::move(lanes[i]));
+}
+
+// Who has led a term and does not lead it now never will again.
+void Store::ReceivePledgeQuery(StoreId from, PledgeQuery query) {
+  const std::shared_ptr<Replica> replica = Find(query.region);
+  if (replica != nullptr) {
+    const GateState gate = replica->gate();
+    const bool leads = gate.is_leader && gate.term == query.term;
+    if (leads || query.is_over) return replica->OnPledgeQuery(query);
   }
+  if (!std::exchange(query.is_over, true)) Send(from, Encode(query));
 }
 
 void Store::OnStateChanged(const Replica& replica) {
+  changes_.fetch_add(1, std::memory_order_relaxed);
   GreetPeersOf(replica.region());
   if (observer_.on_region_changed) observer_.on_region_changed(replica);
   for (const auto& watcher : watchers()) watcher->OnRegionChanged(replica.region().id);
 }
 
 void Store::OnReplicaStopped(const Replica& replica) {
-  beat_->NoteTrouble();
   for (const auto& watcher : watchers()) watcher->OnRegionChanged(replica.region().id);
 }
 

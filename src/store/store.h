@@ -114,9 +114,13 @@ class Store final : private Replica::Host {
 
   // What is known here without asking anybody; nothing when the region is not on this store.
   std::optional<GateState> Gate(RegionId region) const;
-  // Of the replicas that are here: reads and writes since they are.
-  std::map<RegionId, std::uint64_t> RequestsSoFar() const;
-  std::vector<GateState> Gates() const;
+  // In the order of ids. To go through a hundred thousand takes a fiftieth of a second.
+  std::vector<GateState> Gates(RegionId after = {}, std::size_t most = SIZE_MAX) const;
+  std::size_t CountReplicas() const;  // Of regions of keys.
+  // How often a leader, a term or a descriptor has changed.
+  std::uint64_t changes() const { return changes_.load(std::memory_order_relaxed); }
+  // Reads and writes since the last call, of the regions that had any.
+  std::map<RegionId, std::uint64_t> TakeRequests();
   void TransferLeadership(RegionId region, PeerId to);
   // The replica here leads from now on, alone: for a region whose majority is lost for good (see
   // raft::Raft::TakeOver). `done` gets kFailedPrecondition where the region has a leader.
@@ -230,7 +234,10 @@ class Store final : private Replica::Host {
   void ReceiveSnapshot(const SnapshotPart& part);
   // Of another store, which all replicas that have a peer there must learn.
   void OnLiveness(StoreId store, bool live);
+  void RouseReplicas() REQUIRES(mutex_);
+  void ReceivePledgeQuery(StoreId from, PledgeQuery query);
   void GreetPeersOf(const Region& region);
+  std::uint64_t CountRequest(Replica& replica);  // Returns how many came before.
   void Maintain();
   void ObserveDisk();  // Once.
   void WatchDisk();
@@ -240,12 +247,11 @@ class Store final : private Replica::Host {
   void EvictLogs(std::size_t step);
 
   // Replica::Host.
-  void SendRaft(RegionId region, const Peer& to, const raft::Message& message) override;
+  void Send(StoreId to, std::string message) override;
   void SendSnapshot(RegionId region, PeerId from, const Peer& to, Term term) override;
   void DropSnapshot(RegionId region, PeerId to) override;
   void OnFailure(const Status& status) override;
   void OnStateChanged(const Replica& replica) override;
-  bool IsLive(StoreId store) const override { return beat_->IsLive(store); }
   void OnReplicaStopped(const Replica& replica) override;
   void OnRegionApplied(const Region& region, const std::vector<Region>& parts, bool leads) override;
   void LeadParts(const std::vector<RegionId>& parts) override;
@@ -254,8 +260,6 @@ class Store final : private Replica::Host {
   void SendNews(StoreId to, PeerId peer, const Region& region) override;
   void AskMembers(RegionId region, PeerId self, const std::vector<StoreId>& stores) override;
   void OnRetired(PeerId self, const Region& applied, const Region& last, bool is_removed) override;
-  void SendRebuildQuery(StoreId to, const RebuildQuery& query) override;
-  void SendRebuildPermit(StoreId to, const RebuildPermit& permit) override;
   void OnStartsOver(const Region& applied, PeerId self, const raft::HardState& state) override;
 
   const Options options_;
@@ -267,16 +271,21 @@ class Store final : private Replica::Host {
   LogMemory log_memory_;            // Likewise.
   LogMetrics log_metrics_;          // Likewise.
   LongReads long_reads_;
-  std::unique_ptr<SnapshotSender> sender_;      // Only on the background executor,
-  std::unique_ptr<SnapshotReceiver> receiver_;  // as all up to the mutex.
+  std::vector<std::unique_ptr<Ticker>> tickers_;           // One for each executor of regions,
+  std::vector<std::unique_ptr<ApplyGroup>> apply_groups_;  // and for each of apply.
+  std::unique_ptr<SnapshotSender> sender_;                 // Only on the background executor,
+  std::unique_ptr<SnapshotReceiver> receiver_;             // as all up to the mutex.
   GivenUpData given_up_;
   bool awaits_others_ = false;
+  std::atomic<std::uint64_t> changes_ = 0;
+  std::atomic<std::uint64_t> requests_ = 0;
 
   mutable Mutex mutex_;
   // One replica of a region at a time. A retired one stays until nothing of it is left on disk, and
   // keeps its place: a later peer of the region finds log, engine and files as if nobody had been
   // here. By its region's id it is on the same executors.
   std::map<RegionId, std::shared_ptr<Replica>> replicas_ GUARDED_BY(mutex_);
+  std::vector<RegionId> asked_ GUARDED_BY(mutex_);  // See TakeRequests().
   RegionMap region_map_ GUARDED_BY(mutex_);
   std::map<RegionId, Newcomer> newcomers_ GUARDED_BY(mutex_);  // Without a replica.
   std::map<RegionId, Tombstone> tombstones_ GUARDED_BY(mutex_);

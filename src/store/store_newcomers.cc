@@ -91,7 +91,10 @@ void Store::OpenNewcomer(RegionId region, bool may_ask) {
     has_place = known.FindPeer(newcomer.self) != nullptr && region_map_.IsFree(known);
     RUTILE_SOMETIMES(!known.IsWaiting() && !region_map_.IsFree(known),
                      "store: a part of a region is spoken to before the split is applied");
-    if (!is_removed && !has_place) {
+    // Its log may have a split, too, and those parts get their data only by way of this one.
+    const bool may_go =
+        is_removed && (newcomer.recovered->replay_to.IsZero() || region_map_.IsFree(known));
+    if (!may_go && !has_place) {
       const Instant now = parts_.clock.Now();
       if (!may_ask || now - newcomer.asked < kAskAgain) return;
       newcomer.asked = now;

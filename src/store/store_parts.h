@@ -26,6 +26,8 @@ struct StoreOptions {
   wal::LogWriter::Options log_writer = {};
   // The state machine of a group.
   std::function<std::unique_ptr<StateMachine>(const Region&)> machine_of = {};
+  // Whether all stores understand leases by nodes. Any thread. Null: they do.
+  std::function<bool()> has_node_leases = {};
 };
 
 struct StoreExecutors {

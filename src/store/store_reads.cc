@@ -55,7 +55,7 @@ void Store::Read(const RequestHeader& header, Reader reader, std::string questio
   const std::shared_ptr<Replica> replica =
       header.region < kFirstUserRegion ? nullptr : Find(header.region);
   if (replica == nullptr) return refuse(RegionNotFound{header.region});
-  if (replica->requests().fetch_add(1, std::memory_order_relaxed) % kTimeOneReadIn == 0) {
+  if (CountRequest(*replica) % kTimeOneReadIn == 0) {
     reader = Timed(std::move(reader), parts_.clock, log_metrics_.read_time);
   }
   // This order matters: see ReadGate.

@@ -82,14 +82,6 @@ void Store::OnDifference(RegionId region, PeerId peer, Index at) {
   replica->OnDamage(true);
 }
 
-void Store::SendRebuildQuery(StoreId to, const RebuildQuery& query) {
-  parts_.transport.Send(to, Encode(query));
-}
-
-void Store::SendRebuildPermit(StoreId to, const RebuildPermit& permit) {
-  parts_.transport.Send(to, Encode(permit));
-}
-
 void Store::OnStartsOver(const Region& applied, PeerId self, const raft::HardState& state) {
   parts_.executors.background->Post([this, applied, self, state] {
     const RegionId region = applied.id;
@@ -186,6 +178,7 @@ Status Store::DiscardNow(RegionId region, const std::vector<DataRange>& ranges) 
 
 void Store::BeginAnew(RegionId region, PeerId self, const raft::HardState& state) {
   BeginWaiting({.id = region}, self, {.log = {.peer = self, .state = EncodeHardState(state)}});
+  beat_->NoteTrouble();  // Its leader may sleep.
 }
 
 }  // namespace rutile::store

@@ -203,6 +203,7 @@ Result<RecoveredReplica> Store::Recovery::ReadLog(const wal::RegionLog& log, Log
   for (Entry& entry : recovered.resident.entries) {
     if (!entry.payload.empty()) entry.payload = store_.log_memory_.Copy(entry.payload.view(), 1);
   }
+  if (region->id >= kFirstUserRegion) recovered.replay_to = LastSplitIn(recovered.resident, logs_);
   return recovered;
 }
 
@@ -218,9 +219,6 @@ Status Store::Recovery::Open(Region region, PeerId self, const wal::RegionLog* l
   }
   if (log != nullptr) {
     RUTILE_ASSIGN_OR_RETURN(recovered, ReadLog(*log, applied, &region));
-    if (region.id >= kFirstUserRegion) {
-      recovered.replay_to = LastSplitIn(recovered.resident, logs_);
-    }
   } else if (applied.index > kFirstOfGroup.index) {
     return NotWhole(region.id,
                     "the data are at " + ToString(applied) + " and there is no log of it");
@@ -322,7 +320,10 @@ Result<std::shared_ptr<Replica>> Store::MakeReplica(const Region& region, PeerId
                      .log_writer = logs_->WriterOf(region.id),
                      .wal = logs_->WalOf(region.id),
                      .executor = *executors.regions[lane % executors.regions.size()],
+                     .ticker = *tickers_[lane % tickers_.size()],
+                     .beat = *beat_,
                      .apply_executor = *executors.apply[lane % executors.apply.size()],
+                     .apply_group = *apply_groups_[lane % apply_groups_.size()],
                      .background = *executors.background,
                      .logger = parts_.logger,
                      .log_memory = log_memory_,
