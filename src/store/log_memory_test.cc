@@ -174,6 +174,7 @@ class LogMemoryOfStores : public testing::SimulatedStores {
 };
 
 TEST_F(LogMemoryOfStores, IsWhatTheTailsHoldWhenAllIsDone) {
+  options_.quiet_groups = false;  // A region that sleeps holds nothing.
   Begin(1);
   const std::size_t leader = AwaitLeaderOf(0);
   PutMany(leader, 0, 50, 1000);
@@ -282,6 +283,7 @@ TEST_F(LogMemoryOfStores, NothingIsLeftOfWhatASnapshotReplaces) {
 }
 
 TEST_F(LogMemoryOfStores, NothingIsLeftOfAReplicaThatIsDestroyed) {
+  options_.quiet_groups = false;  // A region that sleeps holds nothing.
   Begin(1);
   const std::size_t leader = AwaitLeaderOf(0);
   PutMany(leader, 0, 20, 1000);

@@ -185,6 +185,7 @@ TEST_F(LogPressure, AFollowerTakesNoMoreThanItWorksOff) {
 }
 
 TEST_F(LogPressure, TheOldestPayloadsOfAllRegionsAreEvictedFirst) {
+  options_.quiet_groups = false;  // A region that sleeps holds nothing.
   constexpr std::size_t kLimit = std::size_t{4} << 20;
   options_.log_memory_bytes = kLimit;
   Begin(3);
