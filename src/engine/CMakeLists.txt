@@ -1,6 +1,7 @@
 # Any RocksDB that CMake finds will do: set CMAKE_PREFIX_PATH for another one than the system's.
 find_package(RocksDB REQUIRED CONFIG)
-if(TARGET RocksDB::rocksdb-shared)
+# The archive is faster: in the shared library each comparison of keys looks up thread-local counters.
+if(TARGET RocksDB::rocksdb-shared AND (RUTILE_SANITIZE OR NOT TARGET RocksDB::rocksdb))
   set(rocksdb RocksDB::rocksdb-shared)
 else()
   set(rocksdb RocksDB::rocksdb)

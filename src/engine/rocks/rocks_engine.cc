@@ -115,6 +115,7 @@ class RocksEngine final : public KvEngine {
     // What fails here is a read, and nothing is written yet.
     RUTILE_RETURN_IF_ERROR(ConvertBatch(batch, families_, &converted));
     if (converted.Count() == 0) return {};
+    StopCounting();
     rocksdb::WriteOptions options;
     options.disableWAL = true;
     Status status = FromRocks(db_->Write(options, &converted), families_.directory);

@@ -1,6 +1,7 @@
 #include "engine/rocks/rocks_read.h"
 
 #include <rocksdb/db.h>
+#include <rocksdb/perf_level.h>
 
 #include <utility>
 
@@ -130,12 +131,16 @@ std::unique_ptr<rocksdb::Iterator> NewWalk(const RocksFamily& family,
                                            rocksdb::ReadOptions options) {
   if (family.may_have_ranges) return NewGuardedWalk(family, options);
   options.ignore_range_deletions = true;
+  StopCounting();
   return std::unique_ptr<rocksdb::Iterator>(family.db.NewIterator(options, family.handle));
 }
+
+void StopCounting() { rocksdb::SetPerfLevel(rocksdb::PerfLevel::kDisable); }
 
 Result<std::optional<std::string>> GetFromRocks(const RocksFamily& family,
                                                 const rocksdb::Snapshot* snapshot,
                                                 std::string_view key) {
+  StopCounting();
   rocksdb::ReadOptions options;
   options.snapshot = snapshot;
   // Pinned in the block cache or the write buffer: copied once, into the answer.

@@ -72,4 +72,7 @@ std::unique_ptr<Cursor> NewRocksVersionCursor(const RocksFamily& writes,
 // The greatest key of the family; nothing when it is empty.
 Result<std::optional<std::string>> LastKeyInRocks(const RocksFamily& family);
 
+// RocksDB counts each comparison of a thread unless told not to, and nobody reads that.
+void StopCounting();
+
 }  // namespace rutile::engine

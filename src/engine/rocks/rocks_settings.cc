@@ -6,6 +6,7 @@
 #include <rocksdb/options.h>
 #include <rocksdb/slice_transform.h>
 #include <rocksdb/table.h>
+#include <rocksdb/utilities/table_properties_collectors.h>
 
 #include <algorithm>
 #include <initializer_list>
@@ -122,13 +123,33 @@ void ConfigureRocks(const RocksOptions& options, rocksdb::Options* out) {
 }
 
 void ConfigureFamily(Family family, rocksdb::ColumnFamilyOptions* out) {
-  if (family != Family::kWrite) return;
-  out->prefix_extractor = std::make_shared<KeyOfVersion>();
-  // Filters have each key once, with all of its versions, instead of each version.
+  if (family == Family::kDefault || family == Family::kWrite) {
+    // So many deletions in a row are of a range. They go down to their data without waiting for
+    // further writes to push them there.
+    constexpr std::size_t kDeletionsInARow = 256;
+    out->table_properties_collector_factories.push_back(
+        rocksdb::NewCompactOnDeletionCollectorFactory(kDeletionsInARow, kDeletionsInARow - 2));
+  }
+  if (family == Family::kDefault || family == Family::kLock) {
+    // Most keys that are read were not written just now, and to search for them in the write buffer
+    // takes as long as to find them in a cached block.
+    out->memtable_whole_key_filtering = true;
+    out->memtable_prefix_bloom_size_ratio = 0.01;
+  }
   auto table = *out->table_factory->GetOptions<rocksdb::BlockBasedTableOptions>();
-  table.whole_key_filtering = false;
-  // Seeking backward by a prefix loses keys where filters are in parts.
-  table.partition_filters = false;
+  if (family == Family::kDefault) {
+    // With values in between, each key that a search passes in a block misses the processor's
+    // cache.
+    table.data_block_index_type = rocksdb::BlockBasedTableOptions::kDataBlockBinaryAndHash;
+    table.block_restart_interval = 4;
+  }
+  if (family == Family::kWrite) {
+    out->prefix_extractor = std::make_shared<KeyOfVersion>();
+    // Filters have each key once, with all of its versions, instead of each version.
+    table.whole_key_filtering = false;
+    // Seeking backward by a prefix loses keys where filters are in parts.
+    table.partition_filters = false;
+  }
   out->table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));
 }
 
