@@ -26,6 +26,9 @@ constexpr std::int32_t kConnectionWindow = 64 << 20;
 constexpr std::size_t kReadBytes = 64u << 10;
 // A socket that goes on giving does not keep the others waiting.
 constexpr int kReadsPerEvent = 4;
+// A server looks after so many bytes whether answers have waited for so long: see Decode().
+constexpr std::size_t kDecodeBytes = 512;
+constexpr Duration kHoldAnswers = Microseconds(150);
 constexpr std::size_t kWriteBytes = 256u << 10;
 constexpr std::size_t kKeptBytes = 16u << 10;
 constexpr std::string_view kUnimplemented = "12";  // A status of gRPC.
@@ -504,29 +507,50 @@ void H2Connection::ReadSocket() {
     probed_ = {};
     std::string_view said(reinterpret_cast<const char*>(buffer.data()),
                           static_cast<std::size_t>(size));
-    if (tls_ != nullptr) said = Decrypt(said);
-    const ssize_t taken = nghttp2_session_mem_recv(
-        session_, reinterpret_cast<const std::uint8_t*>(said.data()), said.size());
-    if (tls_ != nullptr) Empty(&said_);
-    if (taken < 0) return Break(Unavailable(nghttp2_strerror(static_cast<int>(taken))));
+    std::string decrypted;
+    if (tls_ != nullptr) said = decrypted = Decrypt(said);
+    if (!Decode(said)) return;
     MarkDirty();  // Window updates and acknowledgements.
     // A short read has emptied the socket; what comes later raises another event.
     if (static_cast<std::size_t>(size) < buffer.size() && !hung_up_) return;
   }
 }
 
-std::string_view H2Connection::Decrypt(std::string_view received) {
-  said_.clear();
-  if (tls_->has_failed()) return said_;
+// A server that answered only at the end of the round would take turns with its client: each would
+// wait while the other works through all calls. So the first answers leave while it goes on.
+bool H2Connection::Decode(std::string_view said) {
+  std::size_t step = is_server_ ? kDecodeBytes : said.size();
+  Instant answered = last_received_;
+  while (!said.empty()) {
+    const std::string_view part = said.substr(0, step);
+    said.remove_prefix(part.size());
+    const ssize_t taken = nghttp2_session_mem_recv(
+        session_, reinterpret_cast<const std::uint8_t*>(part.data()), part.size());
+    if (taken < 0) {
+      Break(Unavailable(nghttp2_strerror(static_cast<int>(taken))));
+      return false;
+    }
+    if (streams_.size() <= 1) step *= 2;  // One call, or a stream of them: nothing waits behind it.
+    if (unsent_ == 0 || said.size() < step || !broken_.ok()) continue;
+    if (posix::PosixClock().Now() - answered < kHoldAnswers) continue;
+    WriteSocket();
+    answered = posix::PosixClock().Now();
+  }
+  return true;
+}
+
+std::string H2Connection::Decrypt(std::string_view received) {
+  std::string said;
+  if (tls_->has_failed()) return said;
   const bool was_ready = tls_->is_ready();
-  Status status = tls_->Receive(received, &said_);
+  Status status = tls_->Receive(received, &said);
   if (!status.ok()) {
     // The other side is told why before it is left.
     Close(std::move(status).WithContext(peer_));
-    said_.clear();
+    said.clear();
   }
   if (!was_ready && tls_->is_ready() && !tls_->has_failed() && !is_server_) OnConnected();
-  return said_;
+  return said;
 }
 
 bool H2Connection::Encode() {
@@ -536,9 +560,9 @@ bool H2Connection::Encode() {
 
 bool H2Connection::EncodeEncrypted() {
   if (tls_->is_ready() && !tls_->has_failed() && out_.size() - out_sent_ < kWriteBytes) {
-    said_.clear();
-    if (!EncodeTo(&said_, 0)) return false;
-    if (Status status = tls_->Say(said_); !status.ok()) {
+    std::string said;
+    if (!EncodeTo(&said, 0)) return false;
+    if (Status status = tls_->Say(said); !status.ok()) {
       Break(std::move(status));
       return false;
     }

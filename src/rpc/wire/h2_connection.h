@@ -177,10 +177,12 @@ class H2Connection : public posix::EventLoop::Watcher,
 
   void MarkDirty();
   void ReadSocket();
+  // Gives nghttp2 what has come, decrypted. False when the connection breaks.
+  bool Decode(std::string_view said);
   // Why the other side is gone, for people.
   Status Ended(std::string how) const;
   // What has come, decrypted; empty if there is nothing yet, or the connection breaks.
-  std::string_view Decrypt(std::string_view received);
+  std::string Decrypt(std::string_view received);
   void WriteSocket();
   // Lets nghttp2 encode what waits, up to a bound. False when it failed.
   bool Encode();
@@ -215,7 +217,6 @@ class H2Connection : public posix::EventLoop::Watcher,
   std::size_t unsent_ = 0;  // In out_ of the streams.
   bool connected_ = false;
   std::unique_ptr<TlsSession> tls_;  // Null: nothing is encrypted.
-  std::string said_;                 // Decrypted, or to be encrypted, within one call.
   bool writable_ = false;
   bool dirty_ = false;
   bool closing_ = false;  // Broken once out_ is sent.
