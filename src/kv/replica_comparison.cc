@@ -13,6 +13,7 @@ namespace {
 
 // A replica whose data were replaced and differ again has another trouble than its data.
 constexpr Duration kTellAgain = Seconds(600);
+constexpr Duration kRestForMebibyte = Seconds(30);
 
 }  // namespace
 
@@ -36,6 +37,8 @@ void ReplicaComparison::Step() {
   // Behind the last one comes the first.
   std::ranges::move(parts_.store.Gates({}, kLookAt - gates.size()), std::back_inserter(gates));
   for (const store::GateState& gate : gates) {
+    const auto rest = rests_.find(gate.region->id);
+    if (rest != rests_.end() && parts_.clock.Now() < rest->second.until) continue;
     if (gate.is_leader && gate.region->peers.size() > 1) return Begin(gate);
   }
   if (!gates.empty()) last_ = gates.back().region->id;
@@ -130,6 +133,12 @@ void ReplicaComparison::OnReply(const SliceReply& reply) {
   if (round_->answers.size() == round_->region.peers.size()) Judge();
 }
 
+void ReplicaComparison::EarnRest(RegionId region, std::uint64_t bytes, bool ends_pass) {
+  Rest& rest = rests_[region];
+  rest.earned += kRestForMebibyte * static_cast<Duration::rep>(bytes >> 20);
+  if (ends_pass) rest.until = parts_.clock.Now() + std::exchange(rest.earned, {});
+}
+
 void ReplicaComparison::Judge() {
   const Round round = *std::exchange(round_, std::nullopt);
   const RegionId region = round.region.id;
@@ -139,7 +148,9 @@ void ReplicaComparison::Judge() {
   if (finding.differs) {
     ++differences_;
   } else if (!pass.is_suspicious() && !round.answers.empty()) {
-    bytes_ += round.answers.begin()->second.found.bytes;
+    const std::uint64_t bytes = round.answers.begin()->second.found.bytes;
+    bytes_ += bytes;
+    EarnRest(region, bytes, /*ends_pass=*/pass.next() == DataPosition());
   }
   if (finding.is_disputed) {
     RUTILE_LOG(parts_.logger, kError,

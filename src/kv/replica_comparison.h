@@ -76,6 +76,7 @@ class ReplicaComparison final : public store::StoreWatcher,
   void Hash(StoreId to, SliceReply reply, std::shared_ptr<DataHasher> hasher);
   void OnReply(const SliceReply& reply);
   void Judge();
+  void EarnRest(RegionId region, std::uint64_t bytes, bool ends_pass);
   void Tell(const store::Peer& peer, const SliceVerdict& verdict);
 
   const Parts parts_;
@@ -85,6 +86,13 @@ class ReplicaComparison final : public store::StoreWatcher,
   RegionId last_ = {};  // Which was compared.
   std::optional<Round> round_;
   std::map<RegionId, ComparisonPass> passes_;  // Of regions that are, or were, led here.
+  // A small store would read the same data again and again: a region rests after each pass, the
+  // longer the more it has.
+  struct Rest {
+    Duration earned = {};
+    Instant until = {};
+  };
+  std::map<RegionId, Rest> rests_;
   // By region: when all replicas had the same, as their leaders say.
   std::map<RegionId, Index> agreed_;
   std::map<PeerId, Instant> told_;
