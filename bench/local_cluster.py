@@ -14,8 +14,9 @@ import urllib.request
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / 'tests' / 'cluster'))
 import harness as harness  # type: ignore[import]  # noqa: E402
-import wire as wire  # type: ignore[import]  # noqa: E402
+import wire  # type: ignore[import]  # noqa: E402
 
+SPLITS_A_CALL = 1000
 Json = dict[str, typing.Any]
 Node = typing.Any  # The harness has no types.
 
@@ -44,6 +45,21 @@ class Cluster:
         direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
         with direct.open(f'http://127.0.0.1:{self._status_ports[node.name]}{path}') as answer:
             return str(answer.read().decode())
+
+    def metric(self, node: Node, name: str) -> float:
+        return next(float(line.split()[-1]) for line in self.page(node, '/metrics').splitlines()
+                    if line.startswith(name))
+
+    def led(self, *nodes: Node) -> int:
+        """How many regions these nodes lead; without any, all that run."""
+        return sum(int(self.metric(node, 'tikv_raftstore_region_count{type="leader"}'))
+                   for node in nodes or self.running())
+
+    def split(self, keys: list[str]) -> None:
+        for first in range(0, len(keys), SPLITS_A_CALL):
+            request = wire.message(*[(2, key.encode()) for key in keys[first:first + SPLITS_A_CALL]])
+            harness.wait_until('a split', lambda: wire.fields(wire.call(
+                self.nodes[0].address, '/pdpb.PD/SplitRegions', request)).get(2) == [100])
 
     def describe(self) -> Json:
         """As `rutile node list --json` does. Starting that again and again would disturb what is measured."""

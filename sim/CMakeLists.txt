@@ -28,7 +28,7 @@ rutile_test(sim_picture
   LIBS nlohmann_json::nlohmann_json)
 
 rutile_library(sim
-  SOURCES bit_rot.cc client_network.cc cluster.cc cluster_nodes.cc compactions.cc fault_script.cc garbage_workload.cc history.cc linearizability.cc minimize.cc monitor.cc
+  SOURCES bit_rot.cc client_network.cc cluster.cc cluster_nodes.cc compactions.cc fault_script.cc garbage_workload.cc history.cc linearizability.cc merge_judge.cc minimize.cc monitor.cc
           named_options.cc nemesis.cc notice_judge.cc operator.cc options.cc register_workload.cc run_file.cc oracle.cc simulation.cc
           simulation_picture.cc snapshot_isolation.cc splits.cc timestamp_workload.cc transaction_records.cc transaction_workload.cc turnover.cc
           scenario_cluster.cc scenario_cluster_nodes.cc scenario_cluster_regions.cc scenario_cluster_scale.cc scenario_cluster_verbs.cc scenario_core.cc scenario_core_conditions.cc
@@ -38,7 +38,7 @@ rutile_library(sim
        sim_picture)
 
 rutile_test(sim
-  SOURCES bit_rot_test.cc bounds_test.cc linearizability_test.cc balance_test.cc join_test.cc membership_test.cc notice_judge_test.cc run_file_test.cc scenario_test.cc simulation_test.cc
+  SOURCES bit_rot_test.cc bounds_test.cc linearizability_test.cc balance_test.cc hot_ranges_test.cc join_test.cc membership_test.cc merge_judge_test.cc notice_judge_test.cc run_file_test.cc scenario_test.cc simulation_test.cc
           snapshot_isolation_test.cc space_test.cc transaction_records_test.cc
   DEPS base codec engine mvcc sim)
 

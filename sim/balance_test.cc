@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "codec/memcomparable.h"
 #include "sim/cluster.h"
 #include "sim/monitor.h"
 #include "sim/splits.h"
@@ -20,6 +21,7 @@ using ::testing::IsEmpty;
 
 constexpr std::size_t kNodes = 6;
 constexpr std::size_t kVoters = 3;
+constexpr Duration kMergeAfter = Seconds(300);
 
 class Balance : public ::testing::TestWithParam<std::uint64_t> {
  protected:
@@ -38,7 +40,8 @@ class Balance : public ::testing::TestWithParam<std::uint64_t> {
       machine.disk.sync = {Microseconds(300), Milliseconds(2)};
     }
     options.wal.segment_bytes = 1 << 16;
-    options.balance = {.plan_every = Seconds(1), .dead_after = Seconds(5)};
+    options.balance = {
+        .plan_every = Seconds(1), .dead_after = Seconds(5), .merge_after = kMergeAfter};
     return options;
   }
 
@@ -92,6 +95,33 @@ TEST_P(Balance, WhatADeadNodeHadIsMadeAnewAndItReturnsWithNothing) {
   ASSERT_TRUE(world_.RunUntil([&] { return IsWholeWithout(victim); }, Seconds(120)));
   cluster_.Start(victim);
   world_.RunFor(Seconds(10));
+  ExpectWell();
+}
+
+TEST_P(Balance, ManyPartsAreScatteredAndLaterComeTogetherAgain) {
+  splits_.Stop();
+  world_.RunFor(Seconds(8));
+  registers_.Stop();
+  std::vector<std::string> borders;
+  for (char last = 'a'; last <= 'x'; ++last)
+    borders.push_back(codec::EncodeMemcomparable({&last, 1}));
+  for (std::size_t i = 0; i < kNodes; ++i) {
+    for (const store::GateState& gate : cluster_.node(i)->store().LedGates()) {
+      cluster_.node(i)->splitter().Split({.region = gate.region->id, .epoch = gate.region->epoch},
+                                         borders, [](const store::SplitOutcome&) {});
+    }
+  }
+  world_.RunFor(kMergeAfter - Seconds(10));
+  ASSERT_EQ(Led().size(), borders.size() + 1);
+  std::set<std::set<StoreId>> homes;
+  for (const store::Region& region : Led()) {
+    std::set<StoreId> stores;
+    for (const store::Peer& peer : region.peers) stores.insert(peer.store);
+    homes.insert(stores);
+  }
+  EXPECT_GE(homes.size(), 10u);  // Of twenty.
+  world_.RunFor(Seconds(120));
+  EXPECT_EQ(monitor_.merges(), borders.size());
   ExpectWell();
 }
 

@@ -115,8 +115,10 @@ Result<std::unique_ptr<engine::KvEngine>> Cluster::OpenEngine(std::size_t node) 
                           engine::OpenMemoryEngine(process.machine->disk(), "kv"));
   auto damaged = std::make_unique<engine::DamagedEngine>(std::move(engine), process.damage);
   process.engine = damaged.get();
-  return std::unique_ptr<engine::KvEngine>(
-      std::make_unique<ObservedEngine>(std::move(damaged), write_observer_));
+  return std::unique_ptr<engine::KvEngine>(std::make_unique<ObservedEngine>(
+      std::move(damaged), [this, node](const engine::WriteBatch& batch) {
+        for (const WriteObserver& observer : write_observers_) observer(node, batch);
+      }));
 }
 
 void Cluster::DamageRecord(std::size_t node, std::size_t choice) {
@@ -157,6 +159,7 @@ Status Cluster::Open(std::size_t index) {
            .replica = options_.replica,
            .txn = {.scheduler = {.memory_locks = options_.memory_locks}},
            .garbage = options_.garbage,
+           .split = options_.split,
            .balance = options_.balance,
            .wal = options_.wal},
           {.clock = machine.clock(),

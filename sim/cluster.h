@@ -37,6 +37,7 @@ class Cluster {
     store::ReplicaOptions replica = {};
     wal::Options wal = {};
     kv::GarbageCollector::Options garbage = {};
+    node::RegionSplitter::Options split = {};
     node::Balancer::Options balance = {.plan_every = {}};  // An Operator moves replicas instead.
     txn::MemoryLocks::Options memory_locks = {};
     std::size_t log_streams = 1;
@@ -56,9 +57,8 @@ class Cluster {
   void SetCoreObserver(CoreObserver observer) { core_observer_ = std::move(observer); }
 
   // Says who looks on at what the engines of members write. Likewise.
-  void SetWriteObserver(std::function<void(const engine::WriteBatch&)> observer) {
-    write_observer_ = std::move(observer);
-  }
+  using WriteObserver = std::function<void(std::size_t node, const engine::WriteBatch&)>;
+  void AddWriteObserver(WriteObserver observer) { write_observers_.push_back(std::move(observer)); }
 
   // Begins the process of a node that is down. Its recovery is an event that takes time. Does
   // nothing for one that has not joined yet, or was removed.
@@ -152,7 +152,7 @@ class Cluster {
   SimNetwork network_;
   std::vector<Process> processes_;
   CoreObserver core_observer_;
-  std::function<void(const engine::WriteBatch&)> write_observer_ = [](const auto&) {};
+  std::vector<WriteObserver> write_observers_;
   std::vector<std::string> violations_;
   std::set<std::size_t> damaged_;
   std::set<std::string> stopped_;  // What was said once is not said at every further start.

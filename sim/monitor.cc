@@ -92,7 +92,14 @@ std::optional<LogId> AppliedOf(const engine::Snapshot& snapshot, RegionId group)
 }  // namespace
 
 Monitor::Monitor(World& world, Cluster& cluster, Duration every, Duration notice)
-    : world_(world), cluster_(cluster), every_(every), notice_(notice) {}
+    : world_(world), cluster_(cluster), every_(every), notice_(notice) {
+  cluster_.AddWriteObserver([this](std::size_t node, const engine::WriteBatch& batch) {
+    const mvcc::Timestamp read_up_to = cluster_.is_up(node)
+                                           ? cluster_.node(node)->txn().concurrency().max_ts()
+                                           : mvcc::Timestamp();
+    if (const auto wrong = merge_.OnWrite(cluster_.store(node), batch, read_up_to)) Problem(*wrong);
+  });
+}
 
 void Monitor::Start() {
   world_.After(every_, [this] {
@@ -131,7 +138,19 @@ void Monitor::LookAtState(std::size_t node, RegionId group) {
   const auto stored = snapshot->Get(engine::Family::kMeta, codec::RegionKey(group));
   if (!stored.ok() || !stored.value()) return;
   const auto region = store::DecodeRegion(*stored.value());
-  if (region.ok()) Compare(node, region.value(), *snapshot);
+  if (!region.ok()) return;
+  Compare(node, region.value(), *snapshot);
+  LookAtMerge(node, region.value());
+}
+
+void Monitor::LookAtMerge(std::size_t node, const store::Region& region) {
+  if (const auto wrong = merge_.OnHeld(cluster_.store(node), region)) Problem(*wrong);
+  if (region.merges == 0) return;
+  const kv::TxnKv& txn = cluster_.node(node)->txn();
+  const auto gate = cluster_.node(node)->store().Gate(region.id);
+  if (!gate || !gate->is_leader || !txn.max_timestamp_sync().IsCovered(*gate)) return;
+  if (const auto wrong = merge_.OnChoosing(*gate->region, txn.concurrency().max_ts()))
+    Problem(*wrong);
 }
 
 void Monitor::LookAtEngine(std::size_t node) {
@@ -144,6 +163,7 @@ void Monitor::LookAtEngine(std::size_t node) {
   for (const store::Region& region : regions) {
     Compare(node, region, *snapshot);
     if (!IsOfUsers(region)) continue;
+    LookAtMerge(node, region);
     const auto safe_point = kv::SafePointOf({.snapshot = *snapshot, .region = region});
     if (!safe_point.ok()) continue;  // Damage is others' to notice.
     if (const auto wrong = notice_.Judge(safe_point.value(), world_.Now())) {
@@ -243,6 +263,7 @@ bool Monitor::MembersAgree(const store::Region& region, const std::set<std::size
     why_not_ = "group " + ToString(group) + ": " + why;
     return false;
   };
+  if (region.frozen) return not_yet("neither absorbed nor thawed: " + ToString(region));
   if (region.joint) return not_yet("between two configurations: " + ToString(region));
   std::optional<LogId> first;
   for (std::size_t i = 0; i < cluster_.size(); ++i) {

@@ -12,6 +12,7 @@
 #include "base/time.h"
 #include "env/sim/world.h"
 #include "sim/cluster.h"
+#include "sim/merge_judge.h"
 #include "sim/notice_judge.h"
 #include "store/region.h"
 
@@ -24,7 +25,7 @@ namespace rutile::sim {
 //   - applied <= committed <= last, and committed does not go back in the life of a process;
 //   - no replica has found an invariant of its own broken;
 //   - no two regions on a node have a key in common, and in the end each key is in one.
-// And for what stores promise transactions: see NoticeJudge.
+// And for what stores promise transactions: see NoticeJudge. For merges see MergeJudge.
 class Monitor {
  public:
   // Both outlive the monitor, which must not be destroyed before the world has stopped.
@@ -48,6 +49,7 @@ class Monitor {
   const std::vector<std::string>& problems() const { return problems_; }
   // How many different states of a group were seen.
   std::uint64_t states() const { return states_.size(); }
+  std::size_t merges() const { return merge_.merges(); }
 
  private:
   struct Applied {
@@ -56,6 +58,7 @@ class Monitor {
   };
 
   void LookAtEngine(std::size_t node);
+  void LookAtMerge(std::size_t node, const store::Region& region);
   void Compare(std::size_t node, const store::Region& region, const engine::Snapshot& snapshot,
                bool always = false);
   // `may_heal`: each region has others who could replace what is damaged.
@@ -71,6 +74,7 @@ class Monitor {
   Cluster& cluster_;
   const Duration every_;
   NoticeJudge notice_;
+  MergeJudge merge_;
   std::map<std::pair<RegionId, Term>, PeerId> leaders_;
   std::map<std::pair<RegionId, Index>, Applied> states_;
   std::map<std::pair<RegionId, std::size_t>, LogId> applied_;  // By group and node: the last seen.

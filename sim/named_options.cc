@@ -136,6 +136,8 @@ std::vector<NamedOption> OfAllElse() {
       RUTILE_SIM_NUMBER("replicas", "on how many nodes the data begin", 3, cluster.replicas),
       RUTILE_SIM_TIME("split-interval-us", "between splits of regions; 0: none", 0,
                       splits.interval),
+      RUTILE_SIM_NUMBER("merge-percent", "of those that are merges instead", 0,
+                        splits.merge_percent),
       RUTILE_SIM_NUMBER("moves", "changes of members and transfers of leadership", 0, faults.moves),
       RUTILE_SIM_NUMBER("disk-faults", "faults of disks, besides those that are drawn", 0,
                         faults.disk_faults),

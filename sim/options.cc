@@ -185,11 +185,12 @@ void DrawLogMemory(std::uint64_t seed, SimulationOptions* options) {
       times * options->transactions.clients * kTransactionBytes;
 }
 
-// Regions split in every run. Of a generator of its own, likewise.
+// Regions split and merge in every run. Of a generator of its own, likewise.
 void DrawSplits(std::uint64_t seed, Splits::Options* options) {
   SeededRandom random(seed ^ 0x5B117u);
-  options->interval = OneOf(random, {Milliseconds(500), Seconds(3), Seconds(10)});
+  options->interval = OneOf(random, {Milliseconds(100), Milliseconds(300), Seconds(2)});
   options->most_regions = OneOf<std::size_t>(random, {2, 4, 8});
+  options->merge_percent = OneOf<std::uint64_t>(random, {20, 40, 60});
 }
 
 // In some runs disks have quotas, or copy on write, which shows when they are full; and descriptors

@@ -110,6 +110,7 @@ class ClusterLevel final : public ScenarioLevel {
   std::size_t RegionsOn(std::size_t node);
   std::optional<store::GateState> LeaderOf(const std::string& key);
   Status Split(std::size_t node, const std::string& key, const std::string& name);
+  Status Merge(std::size_t node, const std::string& key);
   Status SplitOften(std::size_t node, std::uint64_t times);
   Status Change(const std::string& key, const PlanStep& plan);
   Status Add(std::size_t node, const std::string& key);

@@ -61,6 +61,13 @@ void ClusterLevel::AddRegionVerbs() {
             }
             return ScenarioDo([=, this] { return Split(node, key, name); });
           });
+  AddVerb("merge", "NODE \"KEY\"",
+          "the node, which leads the region with the key, begins to merge it into the next",
+          [this](ScenarioWords& words) -> Result<ScenarioAction> {
+            RUTILE_ASSIGN_OR_RETURN(const std::size_t node, words.Node());
+            RUTILE_ASSIGN_OR_RETURN(const std::string key, words.Text());
+            return ScenarioDo([=, this] { return Merge(node, key); });
+          });
   AddVerb("split-often", "NODE N", "the node cuts N parts off the users' last region, one by one",
           [this](ScenarioWords& words) -> Result<ScenarioAction> {
             RUTILE_ASSIGN_OR_RETURN(const std::size_t node, words.Node());
@@ -107,6 +114,19 @@ Result<std::optional<ScenarioCondition>> ClusterLevel::CompileOfRegions(Scenario
         if (Leads(node, RegionOf(node, key))) return "";
       }
       return "nobody leads the region with " + key;
+    });
+  }
+  for (const bool frozen : {true, false}) {
+    if (!words.Take(frozen ? "frozen" : "open")) continue;
+    RUTILE_ASSIGN_OR_RETURN(const std::size_t node, words.Node());
+    RUTILE_ASSIGN_OR_RETURN(const std::string key, words.Text());
+    return Compiled([=, this]() -> std::string {
+      if (!cluster_->is_up(node - 1)) return NameOf(node) + " is down";
+      const auto gate = cluster_->node(node - 1)->store().Gate(RegionOf(node, key));
+      if (!gate || !gate->region->Contains(key)) return NameOf(node) + " lacks " + key;
+      return static_cast<bool>(gate->region->frozen) == frozen
+                 ? ""
+                 : NameOf(node) + " has " + ToString(*gate->region);
     });
   }
   if (words.Take("order")) {
@@ -156,6 +176,14 @@ Status ClusterLevel::Split(std::size_t node, const std::string& key, const std::
                              }
                              story_ += name + ": " + ended + "\n";
                            });
+  return {};
+}
+
+Status ClusterLevel::Merge(std::size_t node, const std::string& key) {
+  const RegionId source = RegionOf(node, key);
+  if (!Leads(node, source)) return Failure(NameOf(node) + " does not lead the region with " + key);
+  node::Node& running = *cluster_->node(node - 1);
+  running.merger().Begin(source, RegionOf(node, running.store().Gate(source)->region->end_key));
   return {};
 }
 

@@ -321,6 +321,8 @@ std::vector<std::string> ClusterLevel::conditions() const {
       "voters \"KEY\" NODE...   (of the region with the key: these and no others)",
       "gone NODE   (it was removed from the cluster)",
       "led \"KEY\"   (the region with the key has a leader)",
+      "frozen NODE \"KEY\" | open NODE \"KEY\"   (its region with the key stands still for a "
+      "merge, or not)",
       "lease NODE | no lease NODE",
       "call NAME ok|waits|refused|unknown",
       "order NAME ok|waits|refused   (to split)",

@@ -121,7 +121,7 @@ SimulationOutcome Simulation::Run() {
   cluster_.SetCoreObserver([this](std::size_t node, RegionId group, PeerId peer) {
     return WatchCore(node, group, peer);
   });
-  cluster_.SetWriteObserver([this](const auto& batch) { records_.OnWrite(batch); });
+  cluster_.AddWriteObserver([this](std::size_t, const auto& batch) { records_.OnWrite(batch); });
   if (!observers_.empty()) {
     world_.SetObserver([this] {
       for (const auto& observer : observers_) observer->OnEvent(*this);

@@ -20,9 +20,22 @@ void Splits::Next() {
   const auto most = static_cast<std::uint64_t>(2 * options_.interval.count());
   world_.After(Duration(static_cast<Duration::rep>(random_.Below(most + 1))), [this] {
     if (stopped_) return;
-    Split(random_.Below(cluster_.size()));
+    const std::size_t node = random_.Below(cluster_.size());
+    random_.Below(100) < options_.merge_percent ? Merge(node) : Split(node);
     Next();
   });
+}
+
+// All that could, so that neighbors get in each other's way.
+void Splits::Merge(std::size_t node) {
+  if (!cluster_.is_up(node)) return;
+  node::Node& running = *cluster_.node(node);
+  for (const store::GateState& source : running.store().LedGates()) {
+    for (const store::GateState& target : running.store().Gates()) {
+      if (!CanMerge(*source.region, *target.region) || random_.OneIn(3)) continue;
+      running.merger().Begin(source.region->id, target.region->id);
+    }
+  }
 }
 
 void Splits::Split(std::size_t node) {

@@ -18,8 +18,9 @@ namespace rutile::sim {
 class Splits {
  public:
   struct Options {
-    Duration interval = {};        // Between two tries, on any node; zero: there are none.
-    std::size_t most_regions = 0;  // Of users' keys; with so many on a node it cuts none.
+    Duration interval = {};           // Between two tries, on any node; zero: there are none.
+    std::size_t most_regions = 0;     // Of users' keys; with so many on a node it cuts none.
+    std::uint64_t merge_percent = 0;  // Of the tries: a region is merged into the next instead.
   };
 
   // World and cluster outlive it, and it outlives the world's events.
@@ -31,6 +32,7 @@ class Splits {
  private:
   void Next();
   void Split(std::size_t node);
+  void Merge(std::size_t node);
   std::optional<std::string> AnyKey(const engine::Snapshot& snapshot, const store::Region& region);
 
   World& world_;

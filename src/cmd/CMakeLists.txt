@@ -5,7 +5,7 @@ find_package(nlohmann_json REQUIRED)
 # CLI11's header is by far the most expensive one, and half of the files declare options.
 add_executable(rutile
   bench.cc client_session.cc cluster_table.cc config_file.cc copy_pairs.cc fail.cc free_port.cc gc.cc gc_life.cc
-  key_commands.cc keyspace.cc line_editor.cc lock_waits.cc lost_regions.cc main.cc make_room.cc node_command.cc node_status.cc options.cc
+  hot_table.cc key_commands.cc keyspace.cc line_editor.cc lock_waits.cc lost_regions.cc main.cc make_room.cc node_command.cc node_status.cc options.cc
   output.cc own_cluster.cc pair_lines.cc playground.cc progress.cc read_file.cc recover.cc region.cc region_key.cc
   region_operator.cc replica_table.cc serve.cc server.cc
   shell_history.cc sim_command.cc sim_jobs.cc sim_run.cc sim_scenarios.cc sim_totals.cc status.cc

@@ -6,12 +6,20 @@
 #include "proto/rutile/node.pb.h"
 
 namespace rutile::cmd {
+namespace {
+
+constexpr Duration kTimeToListReplica = Microseconds(500);
+
+}  // namespace
 
 std::vector<Result<std::string>> AskNodes(ClientSession& session,
                                           const std::vector<std::string>& addresses,
-                                          Duration timeout) {
-  std::vector<Result<std::string>> answers = session.CallAll(
-      addresses, "/rutile.Node/Status", rutile::StatusRequest().SerializeAsString(), timeout);
+                                          Duration timeout, node::StatusScope scope) {
+  rutile::StatusRequest request;
+  request.set_brief(scope.is_brief);
+  request.set_region_id(scope.region.value());
+  std::vector<Result<std::string>> answers =
+      session.CallAll(addresses, "/rutile.Node/Status", request.SerializeAsString(), timeout);
   for (std::size_t i = 0; i < answers.size(); ++i) {
     if (!answers[i].ok()) continue;
     rutile::StatusResponse response;
@@ -28,17 +36,22 @@ std::vector<Result<std::string>> AskNodes(ClientSession& session,
 }
 
 Result<std::vector<MemberAnswer>> AskMembers(ClientSession& session, const ClientFlags& flags,
-                                             Duration timeout) {
+                                             Duration timeout, node::StatusScope scope) {
   Status last(Code::kInvalidArgument, "--endpoint: no address given");
-  for (const Result<std::string>& first : AskNodes(session, flags.EndpointList(), timeout)) {
+  for (const Result<std::string>& first :
+       AskNodes(session, flags.EndpointList(), timeout, {.is_brief = true})) {
     if (!first.ok()) {
       last = first.status();
       continue;
     }
-    const nlohmann::json members = nlohmann::json::parse(first.value())["members"];
+    const nlohmann::json status = nlohmann::json::parse(first.value());
+    const nlohmann::json& members = status["members"];
+    if (!scope.is_brief && status.contains("unlisted")) {
+      timeout += kTimeToListReplica * status["unlisted"]["replicas"].get<Duration::rep>();
+    }
     std::vector<std::string> addresses;
     for (const auto& member : members) addresses.push_back(member["address"]);
-    std::vector<Result<std::string>> statuses = AskNodes(session, addresses, timeout);
+    std::vector<Result<std::string>> statuses = AskNodes(session, addresses, timeout, scope);
     std::vector<MemberAnswer> answers;
     for (std::size_t i = 0; i < statuses.size(); ++i) {
       answers.push_back({.name = members[i]["name"],

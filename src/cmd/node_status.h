@@ -7,6 +7,7 @@
 #include "base/status.h"
 #include "base/time.h"
 #include "cmd/client_session.h"
+#include "node/status_json.h"
 
 namespace rutile::cmd {
 
@@ -14,7 +15,7 @@ namespace rutile::cmd {
 // are asked at the same time, so that one that is silent costs the others none.
 std::vector<Result<std::string>> AskNodes(ClientSession& session,
                                           const std::vector<std::string>& addresses,
-                                          Duration timeout);
+                                          Duration timeout, node::StatusScope scope);
 
 // A node of the cluster, and what it says of itself.
 struct MemberAnswer {
@@ -25,6 +26,6 @@ struct MemberAnswer {
 };
 // Asks the endpoints, and then every member that one of them names.
 Result<std::vector<MemberAnswer>> AskMembers(ClientSession& session, const ClientFlags& flags,
-                                             Duration timeout);
+                                             Duration timeout, node::StatusScope scope);
 
 }  // namespace rutile::cmd

@@ -40,7 +40,7 @@ struct Cluster {
 
 Result<Cluster> Look(ClientSession& session, const RecoverFlags& flags) {
   RUTILE_ASSIGN_OR_RETURN(const std::vector<MemberAnswer> members,
-                          AskMembers(session, flags.client, kNodeTimeout));
+                          AskMembers(session, flags.client, kNodeTimeout, {}));
   Cluster cluster{.unknown = flags.lost};
   for (const MemberAnswer& member : members) {
     const bool answers = member.status.ok();
@@ -109,7 +109,9 @@ Result<Response> CallNode(ClientSession& session, const std::string& address,
 
 // A leader whose majority is lost believes in itself for a moment more.
 bool GoesOn(ClientSession& session, const LostRegion& region, const std::set<std::uint64_t>& lost) {
-  const std::vector<Result<std::string>> answer = AskNodes(session, {region.address}, kNodeTimeout);
+  const std::vector<Result<std::string>> answer =
+      AskNodes(session, {region.address}, kNodeTimeout,
+               {.is_brief = true, .region = RegionId(region.region)});
   if (!answer.front().ok()) return false;
   const nlohmann::json status = nlohmann::json::parse(answer.front().value());
   return std::ranges::any_of(status["replicas"], [&](const auto& replica) {

@@ -95,7 +95,8 @@ Result<RegionOperator::View> RegionOperator::Look() {
   std::vector<std::string> to_ask = flags_.EndpointList();
   while (!to_ask.empty()) {
     asked.insert(to_ask.begin(), to_ask.end());
-    const std::vector<Result<std::string>> answers = AskNodes(session_, to_ask, kCallTimeout);
+    const std::vector<Result<std::string>> answers =
+        AskNodes(session_, to_ask, kCallTimeout, {.is_brief = true, .region = region_});
     std::set<std::string> named;
     for (std::size_t i = 0; i < answers.size(); ++i) {
       if (!answers[i].ok()) {

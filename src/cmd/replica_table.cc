@@ -1,5 +1,6 @@
 #include "cmd/replica_table.h"
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdio>
 #include <nlohmann/json.hpp>
@@ -26,6 +27,7 @@ std::uint64_t LagOf(const Json& replica) {
 
 bool IsUnusual(const Json& replica) {
   if (replica.contains("poisoned") || replica.contains("impaired_until")) return true;
+  if (replica.contains("frozen_for")) return true;
   if (Number(replica, "leader") == 0 || LagOf(replica) > kFarBehind) return true;
   for (const Json& peer : replica["peers"]) {
     if (!peer["active"].get<bool>() || Number(peer, "lag") > kFarBehind) return true;
@@ -50,6 +52,10 @@ void PrintReplica(const std::string& node, const Json& replica) {
       replica["last"].dump().c_str(), std::to_string(LagOf(replica)).c_str(),
       std::to_string((Number(replica, "log_bytes_in_memory") + 1023) / 1024).c_str(),
       replica.value("log_segments", Json(0)).dump().c_str());
+  if (replica.contains("frozen_for")) {
+    std::printf("        frozen, to be merged into region %s\n",
+                replica["frozen_for"].dump().c_str());
+  }
   for (const Json& peer : replica["peers"]) {
     if (Number(peer, "lag") == 0 && peer["active"].get<bool>()) continue;
     std::printf("        follower on store %s: %s, %s entries behind%s\n",
@@ -61,18 +67,20 @@ void PrintReplica(const std::string& node, const Json& replica) {
 struct Parsed {
   std::string name = {};
   Json replicas = {};
+  Json unlisted = {};  // Their sums.
 };
 
 void PrintTotals(const Parsed& node) {
-  std::size_t led = 0;
-  std::size_t quiet = 0;
-  std::uint64_t bytes = 0;
+  std::size_t led = node.unlisted.value("leads", 0UL);
+  std::size_t quiet = node.unlisted.value("quiet", 0UL);
+  std::uint64_t bytes = node.unlisted.value("log_bytes_in_memory", 0UL);
   for (const Json& replica : node.replicas) {
     if (replica["role"] == "leader") ++led;
     if (replica.value("quiet", false)) ++quiet;
     bytes += Number(replica, "log_bytes_in_memory");
   }
-  std::printf("%-8s %9zu %9zu %9zu %9llu\n", node.name.c_str(), node.replicas.size(), led, quiet,
+  std::printf("%-8s %9zu %9zu %9zu %9llu\n", node.name.c_str(),
+              node.replicas.size() + node.unlisted.value("replicas", 0UL), led, quiet,
               static_cast<unsigned long long>((bytes + 1023) / 1024));
 }
 
@@ -99,14 +107,23 @@ void PrintMany(const std::vector<Parsed>& nodes, std::size_t regions) {
 bool PrintReplicas(const std::vector<ShownNode>& shown, const ReplicaChoice& choice) {
   std::vector<Parsed> nodes;
   std::set<std::uint64_t> regions;
+  std::size_t led = 0, most = 0;
   for (const ShownNode& one : shown) {
-    const Parsed& node = nodes.emplace_back(one.name, Json::parse(one.status)["replicas"]);
+    Json status = Json::parse(one.status);
+    const Parsed& node = nodes.emplace_back(one.name, std::move(status["replicas"]),
+                                            status.value("unlisted", Json::object()));
+    led += node.unlisted.value("leads", 0UL);
+    most = std::max(most, node.replicas.size() + node.unlisted.value("replicas", 0UL));
     for (const Json& replica : node.replicas) {
       regions.insert(Number(replica, "region"));
+      if (replica["role"] == "leader") ++led;
     }
   }
-  if (!choice.all && !choice.region && regions.size() > kFewRegions) {
-    PrintMany(nodes, regions.size());
+  const bool has_all =
+      std::ranges::all_of(nodes, [](const Parsed& node) { return node.unlisted.empty(); });
+  const std::size_t count = has_all ? regions.size() : std::max(led, most);
+  if (!choice.all && !choice.region && count > kFewRegions) {
+    PrintMany(nodes, count);
     return true;
   }
   if (choice.region && !regions.contains(*choice.region)) return false;

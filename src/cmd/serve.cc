@@ -29,6 +29,7 @@ struct ServeFlags {
   std::int64_t election_timeout_ms = 1000;
   std::uint32_t late_log_ms = 500;
   std::uint32_t replace_after_seconds = 600;
+  std::uint32_t merge_after_seconds = 3600;
   std::int64_t gc_interval_ms = 600'000;
   std::int64_t gc_life_ms = kUsualGcLifeMillis;
   std::string api_version = "v1";
@@ -176,6 +177,7 @@ Status Complete(ServeFlags* flags) {
   }
   flags->server.replica.late_log = Milliseconds(flags->late_log_ms);
   flags->server.replace_after = Seconds(flags->replace_after_seconds);
+  flags->server.merge_after = Seconds(flags->merge_after_seconds);
   ServerOptions& server = flags->server;
   RUTILE_RETURN_IF_ERROR(SetGarbageTimes(flags->gc_interval_ms, flags->gc_life_ms, &server));
   if (flags->log_memory->empty()) {
@@ -417,6 +419,10 @@ void AddClusterOptions(CLI::App& serve, ServeFlags& flags) {
               "Of the keys that the cluster holds, chosen when it begins: v1 (any bytes) or v2 "
               "(keyspaces, raw and transactional)")
           ->capture_default_str();
+  serve
+      .add_option("--merge-after-seconds", flags.merge_after_seconds,
+                  "Small neighboring regions merge when neither was split for so long; 0: never")
+      ->capture_default_str();
   serve
       .add_option("--replace-after-seconds", flags.replace_after_seconds,
                   "What a node has is made anew on others when it was silent for so long")

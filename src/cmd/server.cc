@@ -388,7 +388,7 @@ Status Server::Parts::OpenNode(const Process& process) {
                                                       options_.memory_locks_bytes}}},
            .garbage = {.notice = GcNotice(options_.gc_life)},
            .split = {.region_bytes = options_.region_bytes},
-           .balance = {.dead_after = options_.replace_after},
+           .balance = {.dead_after = options_.replace_after, .merge_after = options_.merge_after},
            .cluster_version = options_.cluster_version,
            .zone = options_.zone,
            .wal = options_.log},

@@ -51,6 +51,7 @@ struct ServerOptions {
   std::uint64_t region_bytes = node::RegionSplitter::Options().region_bytes;
   // A node that is silent for longer loses its replicas to others.
   Duration replace_after = node::Balancer::Options().dead_after;
+  Duration merge_after = node::Balancer::Options().merge_after;
   // The highest version of the cluster that the node takes part in.
   std::uint64_t cluster_version = placement::cluster_version::kNewest;
 };

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <cstdio>
 #include <ctime>
+#include <map>
 #include <memory>
 #include <nlohmann/json.hpp>
 #include <optional>
@@ -14,6 +15,7 @@
 
 #include "cmd/client_session.h"
 #include "cmd/commands.h"
+#include "cmd/hot_table.h"
 #include "cmd/node_status.h"
 #include "cmd/region_key.h"
 #include "cmd/replica_table.h"
@@ -35,9 +37,11 @@ struct NodeAnswer {
   std::string error = {};  // Why.
 };
 
-Result<std::vector<NodeAnswer>> AskAll(ClientSession& session, const ClientFlags& flags) {
+Result<std::vector<NodeAnswer>> AskAll(ClientSession& session, const ClientFlags& flags,
+                                       node::StatusScope scope) {
   const Duration timeout = std::min(kNodeTimeout, Milliseconds(flags.timeout_ms));
-  RUTILE_ASSIGN_OR_RETURN(std::vector<MemberAnswer> members, AskMembers(session, flags, timeout));
+  RUTILE_ASSIGN_OR_RETURN(std::vector<MemberAnswer> members,
+                          AskMembers(session, flags, timeout, scope));
   std::vector<NodeAnswer> nodes;
   for (MemberAnswer& member : members) {
     NodeAnswer& node = nodes.emplace_back();
@@ -68,11 +72,36 @@ void AddClockComplaints(const Json& status, std::vector<std::string>* complaints
   }
 }
 
+// A node with many replicas does not list those that are well. So one of its own may lead a region
+// that only others list.
+std::set<std::uint64_t> RegionsWithoutLeader(const std::vector<NodeAnswer>& nodes) {
+  std::set<std::uint64_t> brief_stores, led;
+  std::map<std::uint64_t, std::map<std::uint64_t, const Json*>> listed;  // By region and store.
+  for (const NodeAnswer& node : nodes) {
+    if (node.status.is_null()) continue;
+    const auto store = node.status["store_id"].get<std::uint64_t>();
+    if (node.status.contains("unlisted")) brief_stores.insert(store);
+    for (const Json& replica : node.status["replicas"]) {
+      const auto region = replica["region"].get<std::uint64_t>();
+      listed[region][store] = &replica;
+      if (replica["role"] == "leader") led.insert(region);
+    }
+  }
+  std::set<std::uint64_t> leaderless;
+  for (const auto& [region, by_store] : listed) {
+    bool may_be_led = led.contains(region);
+    for (const Json& member : by_store.begin()->second->value("members", Json::array())) {
+      const auto store = member["store"].get<std::uint64_t>();
+      may_be_led = may_be_led || (brief_stores.contains(store) && !by_store.contains(store));
+    }
+    if (!may_be_led) leaderless.insert(region);
+  }
+  return leaderless;
+}
+
 // What is wrong, each with what to do; empty when all is well.
 std::vector<std::string> Complaints(const std::vector<NodeAnswer>& nodes) {
   std::vector<std::string> complaints;
-  std::set<std::uint64_t> regions;
-  std::set<std::uint64_t> led;
   for (const NodeAnswer& node : nodes) {
     if (node.status.is_null()) {
       complaints.push_back("node " + node.name + " at " + node.address + " does not answer (" +
@@ -94,8 +123,6 @@ std::vector<std::string> Complaints(const std::vector<NodeAnswer>& nodes) {
                            "do without this one for a while, it gets the data from them by itself");
     }
     for (const Json& replica : node.status["replicas"]) {
-      regions.insert(replica["region"].get<std::uint64_t>());
-      if (replica["role"] == "leader") led.insert(replica["region"].get<std::uint64_t>());
       if (replica.contains("poisoned")) {
         complaints.push_back("the replica of region " + replica["region"].dump() + " on node " +
                              node.name +
@@ -113,8 +140,7 @@ std::vector<std::string> Complaints(const std::vector<NodeAnswer>& nodes) {
   const auto answered = std::find_if(nodes.begin(), nodes.end(),
                                      [](const NodeAnswer& node) { return !node.status.is_null(); });
   if (answered != nodes.end()) AddClockComplaints(answered->status, &complaints);
-  for (const std::uint64_t region : regions) {
-    if (led.contains(region)) continue;
+  for (const std::uint64_t region : RegionsWithoutLeader(nodes)) {
     complaints.push_back("region " + std::to_string(region) +
                          " has no leader: a majority of its replicas must be running and able to "
                          "talk to each other");
@@ -183,6 +209,7 @@ void PrintGarbage(const std::vector<NodeAnswer>& nodes) {
 struct StatusFlags {
   ClientFlags client = {};
   bool as_json = false;
+  bool hot = false;
   ReplicaChoice choice = {};
   RegionKey key = {};
 };
@@ -204,7 +231,9 @@ int RunStatus(StatusFlags flags) {
   const auto session = ClientSession::Open(flags.client);
   if (!session.ok()) return Fail(session.status());
   if (Status status = FindRegion(*session.value(), &flags); !status.ok()) return Fail(status);
-  const Result<std::vector<NodeAnswer>> nodes = AskAll(*session.value(), flags.client);
+  const node::StatusScope scope{.is_brief = !flags.as_json && !flags.choice.all,
+                                .region = RegionId(flags.choice.region.value_or(0))};
+  const Result<std::vector<NodeAnswer>> nodes = AskAll(*session.value(), flags.client, scope);
   if (!nodes.ok()) {
     Fail(nodes.status());
     return kExitUnreachable;
@@ -226,7 +255,9 @@ int RunStatus(StatusFlags flags) {
     for (const NodeAnswer& node : nodes.value()) {
       if (!node.status.is_null()) shown.push_back({.name = node.name, .status = node.text});
     }
-    if (!PrintReplicas(shown, flags.choice)) {
+    if (flags.hot) {
+      PrintHotRanges(shown);
+    } else if (!PrintReplicas(shown, flags.choice)) {
       Fail(Status(Code::kNotFound, "region " + std::to_string(*flags.choice.region) +
                                        ": no node that answers has a replica of it"));
       return kExitUnreachable;
@@ -252,6 +283,12 @@ void AddStatus(CLI::App& app, int* exit_code) {
   command->add_flag("--json", flags->as_json, "As JSON, with every region")
       ->excludes(region)
       ->excludes(command->get_option("--key"));
+  command
+      ->add_flag("--hot", flags->hot, "List the busiest ranges and keys instead, with their rates")
+      ->excludes(region)
+      ->excludes("--key")
+      ->excludes("--all")
+      ->excludes("--json");
   command->callback([flags, exit_code] { *exit_code = RunStatus(*flags); });
 }
 

@@ -52,6 +52,7 @@ void GarbageCollector::Look() {
     const auto known = done_.find(region);
     Done& of_region = done[region];
     if (known != done_.end()) of_region = known->second;
+    if (of_region.merges != gate.region->merges) of_region = {.merges = gate.region->merges};
     if (!gate.is_leader || of_region.reached >= safe_point_) continue;
     if (Fresh(region, of_region) == 0) {
       of_region.reached = safe_point_;

@@ -80,6 +80,8 @@ class GarbageCollector {
   struct Done {
     mvcc::Timestamp reached = {};
     std::optional<Pass> pass = {};  // The last.
+    // Of the region then: nothing is known of what it has absorbed since.
+    std::uint64_t merges = 0;
   };
 
   struct Heard {

@@ -97,6 +97,8 @@ void GarbageFilter::Learn(const store::Region& region) {
   const std::uint64_t sequence = engine_.WrittenSequence();
   MutexLock lock(mutex_);
   Known& known = regions_[region.id];
+  // What counted before a merge did not count for the source's keys.
+  if (store::BoundsOf(region).lower < known.within.lower) known.raised.clear();
   known.within = store::BoundsOf(region);
   if (!known.raised.empty() && known.raised.back().safe_point >= safe_point) return;
   if (known.raised.size() == kMostRaised) known.raised.pop_back();

@@ -136,6 +136,18 @@ Result<std::optional<store::RegionError>> KvStateMachine::Split(
   return std::optional<store::RegionError>();
 }
 
+std::optional<store::RegionError> KvStateMachine::ObstacleToMerge() const {
+  return RefusedBy(flashback_, region_.id, {});
+}
+
+// Below either's safe point versions may be missing.
+Status KvStateMachine::Absorb(const store::Region& source, store::ApplyBatch& batch) {
+  RUTILE_ASSIGN_OR_RETURN(const RegionMarks taken, KvStateMachine(source).Marks(batch));
+  RUTILE_RETURN_IF_ERROR(RaiseSafePoint({.value = EncodeMark(taken.safe_point)}, batch));
+  batch.changes().Delete(engine::Family::kMeta, codec::SafePointKey(source.id));
+  return {};
+}
+
 Status KvStateMachine::Load(engine::KvEngine& engine) {
   RUTILE_ASSIGN_OR_RETURN(const std::optional<std::string> stored,
                           engine.Get(engine::Family::kMeta, codec::RegionKey(region_.id)));

@@ -18,6 +18,8 @@ class KvStateMachine final : public store::StateMachine {
   Result<store::WriteOutcome> Apply(LogId id, std::string_view command,
                                     store::ApplyBatch& batch) override;
   std::vector<store::DataRange> Ranges(const store::Region& region) const override;
+  std::optional<store::RegionError> ObstacleToMerge() const override;
+  Status Absorb(const store::Region& source, store::ApplyBatch& batch) override;
   Status Load(engine::KvEngine& engine) override;
   Result<std::optional<store::RegionError>> Split(const std::vector<store::Region>& parts,
                                                   store::ApplyBatch& batch) override;

@@ -35,23 +35,27 @@ class MaxTimestampSync final : public store::Store::Watcher {
   // Store::Watcher.
   void OnRegionChanged(RegionId region) override;
 
-  // Whether max_ts covers all reads of the region that were served in earlier terms. If not, sees
-  // to it, and will say so once a timestamp has come. Requires a term in which this store leads.
-  bool Covers(RegionId region, Term term);
+  // Whether max_ts covers all reads of the region that were served in earlier terms, or by regions
+  // that it has absorbed. If not, sees to it, and will say so once a timestamp has come. Requires
+  // that this store leads.
+  bool Covers(const store::GateState& gate);
+  bool IsCovered(const store::GateState& gate) const;  // Likewise, and sees to nothing.
 
  private:
+  using Reign = std::pair<Term, std::uint64_t>;  // And the region's merges.
   struct State {
-    Term term = {};  // The latest that was asked about.
+    Reign reign = {};  // The latest that was asked about.
     bool is_covered = false;
     bool is_asked = false;
   };
-  void OnTimestamp(RegionId region, Term term, const Result<mvcc::Timestamp>& timestamp);
+  static Reign ReignOf(const store::GateState& gate);
+  void OnTimestamp(RegionId region, Reign reign, const Result<mvcc::Timestamp>& timestamp);
 
   store::Store& store_;
   txn::ConcurrencyManager& concurrency_;
   const TimestampSource source_;
 
-  Mutex mutex_;
+  mutable Mutex mutex_;
   std::map<RegionId, State> regions_ GUARDED_BY(mutex_);  // That this store has led.
 };
 

@@ -91,6 +91,7 @@ class RangeWalk {
       if (iterator_ == nullptr) {
         std::optional<engine::Bounds> bounds = Clip(view.region, ranges_[next_], way_.reverse);
         if (!bounds) return store::RegionError(store::NotIn(view.region, ranges_[next_].start));
+        view.turn->NoteKey(ranges_[next_].start);
         Begin(view, *std::move(bounds));
       }
       while (left_ > 0 && iterator_->Valid()) {
@@ -159,6 +160,7 @@ Result<std::optional<RawValue>> Find(const store::ReadView& view, std::string_vi
                                      std::uint64_t now_seconds, std::string* stored) {
   RUTILE_ASSIGN_OR_RETURN(std::optional<std::string> found,
                           view.snapshot.Get(kFamily, codec::DataKey(key)));
+  view.turn->NoteKey(key);
   if (!found) return std::optional<RawValue>();
   *stored = std::move(*found);
   RUTILE_ASSIGN_OR_RETURN(const RawValue raw, DecodeRawValue(*stored));
@@ -239,6 +241,7 @@ void RawKv::Get(const store::RequestHeader& header, std::string key,
         Result<std::optional<RawValue>> found = Find(view, key, now, &stored);
         if (!found.ok()) return found.status();
         if (!found.value()) return std::optional<std::string>();
+        view.turn->Step(stored.size());
         stored.resize(found.value()->value.size());  // The value is the front of what is stored.
         return std::optional(std::move(stored));
       });

@@ -296,6 +296,9 @@ void TxnKv::Get(const store::RequestHeader& header, std::string key, mvcc::View 
         if (auto locked = FindLock(met, key)) return mvcc::ReadAnswer(*std::move(locked));
         Result<mvcc::ReadAnswer> answer = mvcc::Reader(data.snapshot).Get(key, as);
         if (!answer.ok()) return answer.status();
+        const auto* found = std::get_if<std::optional<mvcc::Found>>(&answer.value());
+        if (found != nullptr && *found) data.turn->Step((*found)->value.size());
+        NoteKey(data, key);
         return std::move(answer).value();
       });
 }
@@ -322,6 +325,7 @@ void TxnKv::BatchGet(const store::RequestHeader& header, std::vector<std::string
                     continue;
                   }
                   data.turn->LookUp(0);
+                  NoteKey(data, key);
                   Result<mvcc::ReadAnswer> answer = reader.Get(key, as);
                   if (!answer.ok()) return answer.status();
                   if (auto* locked = std::get_if<mvcc::KeyIsLocked>(&answer.value())) {
@@ -548,7 +552,7 @@ Result<txn::PrewriteOutcome> TxnKv::PrewriteBelowReaders(RegionId region, mvcc::
                                                          txn::KeyLocks* locks) {
   // If the term is not the one of the command any more, nothing will be proposed.
   const std::optional<store::GateState> gate = store_.Gate(region);
-  const bool is_covered = gate && gate->is_leader && sync_->Covers(region, gate->term);
+  const bool is_covered = gate && gate->is_leader && sync_->Covers(*gate);
   RUTILE_SOMETIMES(!is_covered, "store: a new leader does not choose commit timestamps yet");
   if (!is_covered) return txn::Prewrite(reader, request);
   // In this order, and the proposal after it: see ConcurrencyManager for why no read comes between.

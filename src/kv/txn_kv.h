@@ -197,6 +197,7 @@ class TxnKv {
   const TxnScheduler& scheduler() const { return scheduler_; }
   TxnScheduler& scheduler() { return scheduler_; }
   const txn::ConcurrencyManager& concurrency() const { return concurrency_; }
+  const MaxTimestampSync& max_timestamp_sync() const { return *sync_; }
   const PessimisticLocks& locks() const { return *locks_; }
 
  private:

@@ -243,4 +243,8 @@ std::size_t TxnScheduler::waiting() const {
   return latches_.waiting();
 }
 
+void NoteKey(const store::ReadView& view, const std::string& key) {
+  if (view.turn->wants_key()) view.turn->NoteKey(codec::EncodeMemcomparable(key));
+}
+
 }  // namespace rutile::kv

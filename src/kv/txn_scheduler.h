@@ -151,4 +151,7 @@ std::optional<Instant> DeadlineOf(const store::RequestHeader& header, const Cloc
 // Why a transactional key does not belong to the region, whose borders are in comparable form.
 std::optional<store::RegionError> KeyOutside(const store::Region& region, const std::string& key);
 
+// See store::ReadTurn::NoteKey(); for a key of transactions.
+void NoteKey(const store::ReadView& view, const std::string& key);
+
 }  // namespace rutile::kv

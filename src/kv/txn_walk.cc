@@ -73,6 +73,7 @@ std::optional<TxnReply<TxnKv::Items>> TxnWalk::Go(const store::ReadView& data,
   auto error =
       scan_.reverse ? UpperOutside(data.region, scan_.start) : KeyOutside(data.region, scan_.start);
   if (error) return *std::move(error);
+  NoteKey(data, scan_.start);
   if (scanner_ == nullptr) scanner_ = NewScanner(data, scan_, view);
   const Result<bool> is_all = GoOn(*data.turn);
   if (!is_all.ok()) return is_all.status();

@@ -3,11 +3,11 @@ find_package(nlohmann_json REQUIRED)
 rutile_library(node
   SOURCES balancer.cc cluster_json.cc cluster_spec.cc drawn_cluster.cc identity.cc known_nodes.cc
           leader_handover.cc load_watch.cc node.cc placement_group.cc region_order.cc region_splitter.cc
-          status_json.cc
+          hot_ranges.cc merge_message.cc region_merger.cc status_json.cc
   DEPS base codec env raft wal engine store kv placement
   LIBS nlohmann_json::nlohmann_json)
 
 rutile_test(node
   SOURCES cluster_spec_test.cc identity_test.cc known_nodes_test.cc leader_handover_test.cc load_watch_test.cc
-          placement_group_test.cc region_order_test.cc
-  DEPS base codec env node placement)
+          hot_ranges_test.cc placement_group_test.cc region_order_test.cc
+  DEPS base codec env node placement store)

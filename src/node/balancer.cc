@@ -24,6 +24,7 @@ constexpr Duration kLookAtMovesEvery = Milliseconds(100);
 constexpr Duration kHandOverEvery = Milliseconds(50);
 // In times of the last plan: a large cluster has other work for this thread, too.
 constexpr int kRestAfterPlan = 10;
+constexpr int kRestWhenIdle = 1000;
 // By then whoever leads placement has heard from all nodes that are there.
 constexpr Duration kGetToKnow = Seconds(20);
 
@@ -103,6 +104,9 @@ void Balancer::OnOrder(std::string_view payload) {
   const std::optional<store::GateState> gate = parts_.store.Gate(order->region);
   if (!gate || !gate->is_leader || gate->region->epoch != order->epoch) return;
   if (order->leader != PeerId()) parts_.transfer_leadership(order->region, order->leader);
+  if (!order->merge_into.IsZero()) {
+    parts_.merger.Begin(order->region, order->merge_into, MostMergedBytes());
+  }
   if (order->steps.empty()) return;
   // If it is refused, the next one comes soon.
   parts_.store.ChangeMembers({.region = order->region, .epoch = order->epoch}, order->steps,
@@ -160,7 +164,10 @@ bool Balancer::IsPlanDue(const placement::State& state, Instant now) {
   moves_ = state.moves.size();
   changing_ = changing;
   // The next plan must count what the last one has ordered.
-  if (unsettled_orders_ > 0 || !may_go_on_) return now - planned_ >= options_.plan_every;
+  if (unsettled_orders_ > 0 || (!may_go_on_ && !is_merging_)) {
+    return now - planned_ >=
+           std::clamp(kRestWhenIdle * took_to_plan_, options_.plan_every, 3 * options_.plan_every);
+  }
   return now - planned_ >= kRestAfterPlan * took_to_plan_;
 }
 
@@ -180,9 +187,9 @@ void Balancer::GoOn(const placement::State& state) {
   }
   for (const auto& [region, move] : state.moves) {
     const std::optional<Route> route = parts_.placement.FindRoute(region);
-    if (!route) continue;
-    bool is_done = false;
-    if (const auto order = NextStep(*route, move, nodes, &is_done)) {
+    // Without a route it was merged into another.
+    bool is_done = !route && parts_.clock.Now() - led_since_ > kGetToKnow;
+    if (const auto order = route ? NextStep(*route, move, nodes, &is_done) : std::nullopt) {
       Send(*route, *order);
     } else if (is_done) {
       parts_.placement.Execute(placement::EndMove{region}, [](const Result<std::string>&) {});
@@ -288,31 +295,66 @@ void Balancer::Welcome(const DrawnCluster& drawn) {
   }
 }
 
+void Balancer::Mark(DrawnCluster* drawn) const {
+  const std::set<RegionId> busy = parts_.placement.BusyOfLate(),
+                           to_scatter = parts_.placement.ToScatter();
+  const bool merges =
+      options_.merge_after > Duration() && parts_.region_bytes > 0 && drawn->has_all_keys &&
+      parts_.placement.View()->cluster_version >= placement::cluster_version::kManyRegions;
+  const Instant now = parts_.clock.Now();
+  for (std::size_t i = 0; i < drawn->regions.size(); ++i) {
+    const RegionId id = drawn->regions[i].region.id;
+    Picture::Region& region = drawn->picture.regions[i];
+    region.may_merge =
+        merges && now - drawn->regions[i].split_at >= options_.merge_after && !busy.contains(id);
+    if (to_scatter.contains(id))
+      region.scatter = static_cast<std::uint16_t>(1 + id.value() % UINT16_MAX);
+  }
+}
+
+void Balancer::BeginMove(const Order& order, const DrawnCluster& drawn) {
+  const auto store = [&](Picture::StoreIndex place) {
+    return place == Picture::kNoStore ? StoreId() : drawn.stores[place].info.id;
+  };
+  const Move move{.kind = order.kind, .from = store(order.from), .to = store(order.to)};
+  const RegionId region = drawn.regions[order.region].region.id;
+  RUTILE_LOG(parts_.logger, kInfo, "a replica is to move", {"region", ToString(region)},
+             {"from_store", ToString(move.from)}, {"to_store", ToString(move.to)});
+  may_go_on_ = true;
+  ++unsettled_orders_;
+  parts_.placement.Execute(placement::BeginMove{.region = region, .move = move},
+                           [this](const Result<std::string>&) {
+                             parts_.executor.Post([this] { --unsettled_orders_; });
+                           });
+}
+
 void Balancer::Plan(const placement::State& state) {
+  may_go_on_ = false;
   if (state.replicas == 0) return;  // Nobody has said it yet.
-  const DrawnCluster drawn = DrawCluster(parts_.placement, options_.dead_after,
-                                         /*at_least=*/parts_.clock.Now() - led_since_);
+  DrawnCluster drawn = DrawCluster(parts_.placement, options_.dead_after,
+                                   /*at_least=*/parts_.clock.Now() - led_since_);
+  Mark(&drawn);
   LetGo(drawn);
   Welcome(drawn);
   placement::Planner planner(drawn.picture, drawn.under_way);
   std::vector<Order> orders = planner.Heal();
-  std::ranges::move(planner.SpreadOverZones(), std::back_inserter(orders));
-  std::ranges::move(planner.SpreadReplicas(), std::back_inserter(orders));
+  const auto more = std::back_inserter(orders);
+  std::ranges::move(planner.SpreadOverZones(), more);
+  std::ranges::move(planner.Merge(static_cast<std::uint32_t>(MostMergedBytes() >> 20)), more);
+  std::ranges::move(planner.Scatter(), more);
+  std::ranges::move(planner.SpreadReplicas(), more);
+  // Only while merges get somewhere: each that fails has kept clients waiting.
+  is_merging_ = drawn.regions.size() < std::exchange(regions_, drawn.regions.size());
   for (const Order& order : orders) {
-    const auto store = [&](Picture::StoreIndex place) {
-      return place == Picture::kNoStore ? StoreId() : drawn.stores[place].info.id;
-    };
-    const Move move{.kind = order.kind, .from = store(order.from), .to = store(order.to)};
-    const RegionId region = drawn.regions[order.region].region.id;
-    RUTILE_LOG(parts_.logger, kInfo, "a replica is to move", {"region", ToString(region)},
-               {"from_store", ToString(move.from)}, {"to_store", ToString(move.to)});
-    ++unsettled_orders_;
-    parts_.placement.Execute(placement::BeginMove{.region = region, .move = move},
-                             [this](const Result<std::string>&) {
-                               parts_.executor.Post([this] { --unsettled_orders_; });
-                             });
+    if (order.kind != Order::Kind::kMerge) {
+      BeginMove(order, drawn);
+      continue;
+    }
+    const Route& source = drawn.regions[order.region];
+    Send(source, {.region = source.region.id,
+                  .epoch = source.region.epoch,
+                  .merge_into = drawn.regions[order.region + 1].region.id});
   }
-  may_go_on_ = !orders.empty();
   for (const Order& order : planner.SpreadLeaders()) {
     const Route& route = drawn.regions[order.region];
     const store::Peer* to = route.region.PeerOn(drawn.stores[order.to].info.id);

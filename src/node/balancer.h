@@ -12,6 +12,7 @@
 #include "env/env.h"
 #include "node/drawn_cluster.h"
 #include "node/leader_handover.h"
+#include "node/region_merger.h"
 #include "node/region_order.h"
 #include "placement/placement.h"
 #include "store/store.h"
@@ -30,10 +31,13 @@ class Balancer {
   struct Options {
     Duration plan_every = Seconds(10);  // Zero: never.
     Duration dead_after = Seconds(600);
+    Duration merge_after = Seconds(3600);  // A split; zero: regions never merge.
   };
   struct Parts {
     store::Store& store;
     placement::Placement& placement;
+    RegionMerger& merger;
+    std::uint64_t region_bytes;  // See RegionSplitter::Options.
     std::function<void(RegionId region, PeerId to)> transfer_leadership;
     Executor& executor;
     const Clock& clock;
@@ -63,6 +67,11 @@ class Balancer {
   void TendPlacement();
   void ChangePlacement(std::vector<store::MemberStep> steps);
   void Plan(const placement::State& state);
+  // Which regions may merge, and which are to be scattered.
+  void Mark(DrawnCluster* drawn) const;
+  void BeginMove(const placement::Order& order, const DrawnCluster& drawn);
+  // A merged region stays well below the size at which it is split.
+  std::uint64_t MostMergedBytes() const { return parts_.region_bytes / 5 * 4; }
   // Who is to leave and has nothing left is let go.
   void LetGo(const DrawnCluster& drawn);
   // It says so itself, and each region's leader has said since when that it does without. What was
@@ -78,6 +87,8 @@ class Balancer {
   std::size_t moves_ = 0;             // Under way when it was last looked.
   std::size_t changing_ = 0;          // Nodes that filled or left then.
   std::size_t unsettled_orders_ = 0;  // Proposed, and not in the replicated state yet.
+  std::size_t regions_ = 0;           // At the last plan.
+  bool is_merging_ = false;           // They were fewer than at the one before.
   Duration took_to_plan_ = {};
   bool may_go_on_ = false;  // There may be more to order than at the last plan.
   std::map<StoreId, Instant> empty_since_ = {};  // Those that leave, as it seems.

@@ -42,7 +42,7 @@ void DrawStores(Duration dead_after, Duration at_least, DrawnCluster* drawn) {
 
 // Milliseconds of a processor: a request takes about as long as this.
 std::uint16_t WorkOf(std::uint32_t requests_a_second) {
-  constexpr std::uint32_t kRequestsAMillisecond = 20;
+  constexpr std::uint32_t kRequestsAMillisecond = placement::kRequestsAProcessor / 1000;
   return static_cast<std::uint16_t>(
       std::min<std::uint32_t>(requests_a_second / kRequestsAMillisecond, UINT16_MAX));
 }
@@ -50,8 +50,8 @@ std::uint16_t WorkOf(std::uint32_t requests_a_second) {
 Picture::Region DrawRegion(const Route& route, std::uint32_t size_mib, std::uint32_t requests,
                            DrawnCluster* drawn) {
   Picture::Region region{.size_mib = size_mib, .load = WorkOf(requests)};
-  region.is_changing =
-      route.region.joint || !route.leader || route.region.FindPeer(route.leader->id) == nullptr;
+  region.is_changing = route.region.joint || route.region.frozen || !route.leader ||
+                       route.region.FindPeer(route.leader->id) == nullptr;
   std::vector<store::Peer> peers = route.region.peers;
   // Voters come first. Learners on nodes that stay matter least: there may be too many of them.
   std::ranges::stable_sort(peers, {}, [&](const store::Peer& peer) {

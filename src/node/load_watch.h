@@ -10,6 +10,8 @@
 #include "base/mutex.h"
 #include "base/time.h"
 #include "env/env.h"
+#include "node/hot_ranges.h"
+#include "node/region_splitter.h"
 #include "placement/placement.h"
 #include "store/store.h"
 
@@ -26,6 +28,7 @@ class LoadWatch {
     const Histogram& read_time;
     std::function<std::uint64_t()> requests_so_far;
     Executor& executor;
+    RegionSplitter& splitter;
   };
   // All outlive it and what it has begun.
   explicit LoadWatch(Parts parts);
@@ -35,11 +38,13 @@ class LoadWatch {
   void Start();
   // Of all nodes together, the oldest first: the sum of requests, and the slowest node's times.
   std::vector<placement::NodeLoad> History() const;
+  // The busiest regions of this node in the last ten seconds. Any thread.
+  std::vector<HotRange> Hot() const;
 
  private:
   void Look();
   // What is led here, as work that could be spread.
-  void TellRegions();
+  void TellRegions(const std::vector<HotRange>& hot);
 
   const Parts parts_;
   // Requests of the busy regions, over some minutes: a burst is no reason to move anything.
@@ -47,7 +52,9 @@ class LoadWatch {
   std::uint64_t requests_ = 0;
   Histogram::Snapshot writes_;
   Histogram::Snapshot reads_;
+  HotRanges hot_ranges_;
   mutable Mutex mutex_;
+  std::vector<HotRange> hot_ GUARDED_BY(mutex_);
   std::deque<placement::NodeLoad> history_ GUARDED_BY(mutex_);
 };
 

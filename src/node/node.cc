@@ -145,6 +145,7 @@ Result<std::unique_ptr<Node>> Node::Open(Options options, Environment environmen
       placement::Placement::Executors{.reports = *environment.executors.background,
                                       .requests = environment.requests});
   node->OpenServices(environment);
+  node->OpenUpkeep(environment);
   return node;
 }
 
@@ -181,6 +182,9 @@ void Node::OpenServices(const Environment& environment) {
           done(mvcc::Timestamp(timestamp.value().Compose()));
         });
       });
+}
+
+void Node::OpenUpkeep(const Environment& environment) {
   splitter_ = std::make_unique<RegionSplitter>(
       options_.split, RegionSplitter::Parts{.store = *store_,
                                             .engine = *engine_,
@@ -188,10 +192,18 @@ void Node::OpenServices(const Environment& environment) {
                                             .placement = *placement_,
                                             .executor = *environment.executors.background,
                                             .clock = environment.clock});
+  merger_ = std::make_shared<RegionMerger>(RegionMerger::Parts{.store = *store_,
+                                                               .engine = *engine_,
+                                                               .scheduler = txn_->scheduler(),
+                                                               .placement = *placement_,
+                                                               .executor = executor_,
+                                                               .clock = clock_});
   balancer_ = std::make_unique<Balancer>(
       options_.balance,
       Balancer::Parts{.store = *store_,
                       .placement = *placement_,
+                      .merger = *merger_,
+                      .region_bytes = options_.split.region_bytes,
                       .transfer_leadership = [this](RegionId region,
                                                     PeerId to) { TransferLeadership(region, to); },
                       .executor = *environment.executors.background,
@@ -203,7 +215,8 @@ void Node::OpenServices(const Environment& environment) {
                                                    .write_time = store_->log_metrics().commit_time,
                                                    .read_time = store_->log_metrics().read_time,
                                                    .requests_so_far = environment.requests_so_far,
-                                                   .executor = *environment.executors.background});
+                                                   .executor = executor_,
+                                                   .splitter = *splitter_});
   garbage_ = std::make_unique<kv::GarbageCollector>(
       kv::GarbageCollector::Parts{
           .store = *store_,
@@ -224,6 +237,7 @@ void Node::OpenServices(const Environment& environment) {
 
 void Node::Start() {
   placement_->Start(options_.cluster.InitialRegions());
+  merger_->Start();
   store_->Start();
   garbage_->Start();
   comparison_->Start();
@@ -265,9 +279,9 @@ Status Node::Compact(engine::Family family, const engine::Bounds& bounds) {
   return engine_->Compact(family, bounds);
 }
 
-void Node::CollectStatus(UniqueFunction<void(std::string json)> done) {
+void Node::CollectStatus(UniqueFunction<void(std::string json)> done, StatusScope scope) {
   store_->CollectStatus(
-      [this, done = std::move(done)](std::vector<store::ReplicaStatus> replicas) mutable {
+      [this, scope, done = std::move(done)](std::vector<store::ReplicaStatus> replicas) mutable {
         done(StatusJson({.identity = options_.identity,
                          .placement = *placement_,
                          .disk = store_->disk(),
@@ -276,7 +290,9 @@ void Node::CollectStatus(UniqueFunction<void(std::string json)> done) {
                          .uptime = clock_.Now() - started_,
                          .engine = engine_->Statistics(),
                          .garbage = garbage_->totals(),
-                         .filtered = garbage_filter_->dropped()}));
+                         .filtered = garbage_filter_->dropped(),
+                         .hot = load_->Hot(),
+                         .scope = scope}));
       });
 }
 

@@ -21,6 +21,7 @@
 #include "node/identity.h"
 #include "node/load_watch.h"
 #include "node/region_splitter.h"
+#include "node/status_json.h"
 #include "placement/cluster_clock.h"
 #include "placement/placement.h"
 #include "placement/timestamp_relay.h"
@@ -119,9 +120,10 @@ class Node {
 
   // The state of this node as JSON: identity, members, and each replica with its cursors;
   // docs/operations/status.md. `done` runs on an executor of the node.
-  void CollectStatus(UniqueFunction<void(std::string json)> done);
+  void CollectStatus(UniqueFunction<void(std::string json)> done, StatusScope scope = {});
   // The whole cluster as this node knows it, and the same as JSON; see ClusterJson. Any thread.
   DrawnCluster Draw() const;
+  RegionMerger& merger() { return *merger_; }
   std::string DescribeCluster() const;
 
  private:
@@ -133,6 +135,7 @@ class Node {
   std::unique_ptr<store::StateMachine> MachineOf(const store::Region& region);
   // What uses the store and placement.
   void OpenServices(const Environment& environment);
+  void OpenUpkeep(const Environment& environment);  // Of regions, in the background.
 
   const Options options_;
   const Clock& clock_;
@@ -150,6 +153,7 @@ class Node {
   std::unique_ptr<placement::TimestampRelay> timestamps_;
   std::unique_ptr<kv::TxnKv> txn_;
   std::unique_ptr<RegionSplitter> splitter_;
+  std::shared_ptr<RegionMerger> merger_;
   std::unique_ptr<Balancer> balancer_;
   std::unique_ptr<LoadWatch> load_;
   std::unique_ptr<kv::GarbageCollector> garbage_;

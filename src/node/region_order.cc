@@ -22,6 +22,7 @@ std::string Encode(const RegionOrder& order) {
     codec::PutVarint(&out, step.peer.id.value());
     codec::PutVarint(&out, step.peer.store.value());
   }
+  if (!order.merge_into.IsZero()) codec::PutVarint(&out, order.merge_into.value());
   return out;
 }
 
@@ -41,6 +42,7 @@ std::optional<RegionOrder> DecodeRegionOrder(std::string_view bytes) {
     step.peer.id = PeerId(reader.Varint());
     step.peer.store = StoreId(reader.Varint());
   }
+  if (reader.ok() && !reader.rest().empty()) order.merge_into = RegionId(reader.Varint());
   if (!reader.Done()) return std::nullopt;
   return order;
 }

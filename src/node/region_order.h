@@ -18,7 +18,8 @@ struct RegionOrder {
   RegionId region = {};
   store::RegionEpoch epoch = {};
   std::vector<store::MemberStep> steps = {};
-  PeerId leader = {};  // Who is to lead; zero: as it is.
+  PeerId leader = {};        // Who is to lead; zero: as it is.
+  RegionId merge_into = {};  // Zero: it stays a region of its own.
 
   friend bool operator==(const RegionOrder&, const RegionOrder&) = default;
 };

@@ -6,6 +6,7 @@
 #include <utility>
 #include <variant>
 
+#include "codec/memcomparable.h"
 #include "kv/lock_handover.h"
 #include "kv/split_keys.h"
 
@@ -15,6 +16,8 @@ namespace {
 constexpr Duration kPatience = Seconds(10);
 constexpr Duration kPause = Milliseconds(50);
 constexpr std::size_t kMostParts = 10;  // Of one split.
+constexpr std::size_t kMeasuredInTurn = 200;
+constexpr std::size_t kMostTurns = 60;
 
 }  // namespace
 
@@ -24,22 +27,46 @@ void RegionSplitter::Start() {
 
 void RegionSplitter::Look() {
   Start();
-  std::map<RegionId, std::uint32_t> sizes;
-  for (const store::GateState& gate : parts_.store.Gates()) {
-    const store::Region& region = *gate.region;
-    if (!gate.is_leader || region.id < store::kFirstUserRegion) continue;
-    const std::uint64_t bytes = kv::BytesOf(parts_.engine, region);
-    sizes[region.id] = static_cast<std::uint32_t>(bytes >> 20);
-    const bool is_large = bytes >= options_.region_bytes + options_.region_bytes / 2;
-    if (options_.region_bytes == 0 || !is_large) continue;
+  const std::vector<Size> before = std::exchange(sizes_, {});
+  // Compactions change the size of a region that nobody writes to, so each has a turn now and then.
+  const std::size_t turns = std::clamp<std::size_t>(before.size() / kMeasuredInTurn, 1, kMostTurns);
+  ++looks_;
+  std::map<RegionId, std::uint32_t> told;
+  for (const store::GateState& gate : parts_.store.LedGates()) {
+    const RegionId id = gate.region->id;
+    const auto known = std::ranges::lower_bound(before, id, {}, &Size::region);
+    const bool is_due = known == before.end() || known->region != id ||
+                        known->applied != gate.applied || (sizes_.size() + looks_) % turns == 0;
+    const std::uint32_t mib = is_due ? MeasureAndSplit(*gate.region) : known->mib;
+    sizes_.push_back({.region = id, .applied = gate.applied, .mib = mib});
+    if (is_due || mib > 0) told.emplace_hint(told.end(), id, mib);
+  }
+  parts_.placement.TellSizes(told);
+}
+
+std::uint32_t RegionSplitter::MeasureAndSplit(const store::Region& region) {
+  const std::uint64_t bytes = kv::BytesOf(parts_.engine, region);
+  if (options_.region_bytes > 0 && bytes >= options_.region_bytes + options_.region_bytes / 2) {
     Result<std::vector<std::string>> keys =
         kv::KeysToSplitAt(parts_.engine, region, options_.region_bytes, kMostParts);
     // Whoever reads damaged data says so.
-    if (!keys.ok() || keys.value().empty()) continue;
-    Split({.region = region.id, .epoch = region.epoch}, std::move(keys).value(),
-          [](const store::SplitOutcome&) {});
+    if (keys.ok() && !keys.value().empty()) {
+      Split({.region = region.id, .epoch = region.epoch}, std::move(keys).value(),
+            [](const store::SplitOutcome&) {});
+    }
   }
-  parts_.placement.TellSizes(sizes);
+  return static_cast<std::uint32_t>(bytes >> 20);
+}
+
+void RegionSplitter::SplitNear(RegionId region, const std::string& key) {
+  const std::optional<store::GateState> gate = parts_.store.Gate(region);
+  if (options_.region_bytes == 0 || !gate || gate->region->peers.size() < 2) return;
+  // Transactions may read keys before the engine has any.
+  std::string_view rest = key;
+  const bool is_encoded =
+      codec::TakeMemcomparable(&rest) || kv::NeedsEncodedBorders(*parts_.engine.GetSnapshot());
+  Split({.region = region, .epoch = gate->region->epoch}, {kv::AlignedBorder(key, is_encoded)},
+        [](const store::SplitOutcome&) {});
 }
 
 void RegionSplitter::SplitInHalf(const store::RequestHeader& header, store::SplitDone done) {
@@ -109,6 +136,13 @@ void RegionSplitter::Ask(const ErrandPtr& errand) {
       .keys = errand->keys, .first_id = errand->first_id, .ids = errand->ids};
   request.done = [this, errand, term = gate ? gate->term : Term()](store::SplitOutcome outcome) {
     parts_.scheduler.memory_locks().Reopen(errand->header.region, term);
+    const auto* parts = std::get_if<std::vector<store::Region>>(&outcome);
+    if (parts != nullptr && parts->size() > store::kManyParts) {
+      std::vector<RegionId> born;
+      // Not the last one: more may be split off, and that would have to wait for its move.
+      for (std::size_t i = 0; i + 1 < parts->size(); ++i) born.push_back((*parts)[i].id);
+      parts_.placement.Scatter(born);
+    }
     const auto* status = std::get_if<Status>(&outcome);
     const bool may_pass = status != nullptr && status->code() == Code::kUnavailable;
     if (!may_pass || parts_.clock.Now() > errand->until) return errand->done(std::move(outcome));

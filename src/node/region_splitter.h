@@ -27,6 +27,7 @@ class RegionSplitter {
     // What grows to half as much again is cut into parts of about this size; zero: it is not.
     std::uint64_t region_bytes = std::uint64_t{256} << 20;
     Duration look_every = Seconds(10);
+    double hot_from = 0.5;  // See HotRanges.
   };
   struct Parts {
     store::Store& store;
@@ -47,6 +48,10 @@ class RegionSplitter {
              store::SplitDone done);
   // At the key that has about as much before it as behind. kFailedPrecondition where there is none.
   void SplitInHalf(const store::RequestHeader& header, store::SplitDone done);
+  // For its load: at or right behind `key`, if it is led here and others could lead a part.
+  void SplitNear(RegionId region, const std::string& key);
+
+  const Options& options() const { return options_; }
 
  private:
   struct Errand {
@@ -59,13 +64,22 @@ class RegionSplitter {
   };
   using ErrandPtr = std::shared_ptr<Errand>;
 
+  struct Size {
+    RegionId region = {};
+    Index applied = {};  // When it was measured.
+    std::uint32_t mib = 0;
+  };
+
   void Look();
+  std::uint32_t MeasureAndSplit(const store::Region& region);
   void Try(ErrandPtr errand);
   void GetIds(ErrandPtr errand, std::uint64_t count);
   void Ask(const ErrandPtr& errand);
 
   const Options options_;
   const Parts parts_;
+  std::vector<Size> sizes_;  // Of what is led here, by id. Only on the executor, as the next.
+  std::uint64_t looks_ = 0;
 };
 
 }  // namespace rutile::node

@@ -41,6 +41,25 @@ std::string_view RoleName(store::PeerRole role) {
   return "";
 }
 
+Json HotJson(const StatusParts& parts) {
+  Json all = Json::array();
+  for (const HotRange& range : parts.hot) {
+    const std::optional<placement::Route> route = parts.placement.FindRoute(range.region);
+    if (!route) continue;
+    all.push_back({{"region", range.region.value()},
+                   {"start_key", Escaped(route->region.start_key)},
+                   {"end_key", Escaped(route->region.end_key)},
+                   {"reads_per_second", range.reads},
+                   {"writes_per_second", range.writes},
+                   {"bytes_per_second", range.bytes},
+                   {"processors", range.processors}});
+    if (!range.key) continue;
+    all.back()["key"] = Escaped(*range.key);
+    all.back()["key_requests_per_second"] = range.key_requests;
+  }
+  return all;
+}
+
 Json ReplicaJson(const store::ReplicaStatus& replica) {
   const store::Region& region = replica.region;
   Json json = {{"region", region.id.value()},
@@ -82,7 +101,44 @@ Json ReplicaJson(const store::ReplicaStatus& replica) {
   }
   if (replica.impaired_until) json["impaired_until"] = replica.impaired_until->value();
   if (!replica.poisoned.empty()) json["poisoned"] = replica.poisoned;
+  if (region.frozen) json["frozen_for"] = region.frozen->target.value();
   return json;
+}
+
+bool IsBehindOrWaits(const store::ReplicaStatus& replica) {
+  constexpr std::uint64_t kFar = 1000;
+  const auto is_far = [&](Index index) { return index.value() + kFar < replica.last.value(); };
+  return replica.region.frozen || is_far(replica.applied) ||
+         std::ranges::any_of(replica.peers, [&](const raft::PeerStatus& peer) {
+           return !peer.active || is_far(peer.match);
+         });
+}
+
+void AddReplicas(const StatusParts& parts, Json& json) {
+  constexpr std::size_t kMostListed = 1000;
+  const bool lists_all = !parts.scope.is_brief || parts.replicas.size() <= kMostListed;
+  // Each kind has a limit of its own, so that none hides another.
+  std::size_t broken = 0, leaderless = 0, behind = 0;
+  std::size_t unlisted = 0, leads = 0, quiet = 0, bytes = 0;
+  Json listed = Json::array();
+  for (const store::ReplicaStatus& replica : parts.replicas) {
+    const RegionId id = replica.region.id;
+    if (lists_all || id == parts.scope.region || id == store::kPlacementRegion ||
+        ((replica.impaired_until || !replica.poisoned.empty()) && ++broken <= kMostListed) ||
+        (replica.leader.IsZero() && ++leaderless <= kMostListed) ||
+        (IsBehindOrWaits(replica) && ++behind <= kMostListed)) {
+      listed.push_back(ReplicaJson(replica));
+      continue;
+    }
+    ++unlisted;
+    if (replica.role == raft::Role::kLeader) ++leads;
+    if (replica.quiet) ++quiet;
+    bytes += replica.resident_bytes;
+  }
+  json["replicas"] = std::move(listed);
+  if (unlisted == 0) return;
+  json["unlisted"] = {
+      {"replicas", unlisted}, {"leads", leads}, {"quiet", quiet}, {"log_bytes_in_memory", bytes}};
 }
 
 }  // namespace
@@ -112,10 +168,8 @@ std::string StatusJson(const StatusParts& parts) {
         store.silent_for ? Json(ToSeconds(*store.silent_for)) : Json(nullptr);
     json["members"].push_back(std::move(member));
   }
-  json["replicas"] = Json::array();
-  for (const store::ReplicaStatus& replica : parts.replicas) {
-    json["replicas"].push_back(ReplicaJson(replica));
-  }
+  AddReplicas(parts, json);
+  json["hot"] = HotJson(parts);
   json["disk"] = {{"free_bytes", parts.disk.free_bytes()}};
   if (const std::string reason = parts.disk.reason(); !reason.empty()) {
     json["disk"]["refuses_growth"] = reason;

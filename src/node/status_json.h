@@ -7,12 +7,19 @@
 
 #include "base/time.h"
 #include "kv/garbage_collector.h"
+#include "node/hot_ranges.h"
 #include "node/identity.h"
 #include "placement/placement.h"
 #include "store/disk_guard.h"
 #include "store/replica.h"
 
 namespace rutile::node {
+
+// Which replicas a status lists. All of a hundred thousand take seconds, and 70 MB.
+struct StatusScope {
+  bool is_brief = false;  // Of many, only those that need attention,
+  RegionId region = {};   // and this one.
+};
 
 // What the status of a node is made of.
 struct StatusParts {
@@ -25,6 +32,8 @@ struct StatusParts {
   std::vector<std::pair<std::string, std::uint64_t>> engine = {};
   kv::GarbageCollector::Totals garbage = {};
   std::uint64_t filtered = 0;  // Records of transactions that compactions have left out.
+  std::vector<HotRange> hot = {};
+  StatusScope scope = {};
 };
 
 // One JSON object; docs/operations/status.md lists its fields. Keys in escaped form.

@@ -8,6 +8,9 @@
 
 namespace rutile::placement {
 
+// Loads are told in plain requests a second. So many keep a processor busy.
+inline constexpr std::uint32_t kRequestsAProcessor = 20'000;
+
 // The cluster as Planner sees it. Stores go by their place in the list, and regions are small: a
 // million of them are looked through in some milliseconds.
 struct Picture {
@@ -45,14 +48,16 @@ struct Picture {
     std::uint8_t leader = 0;   // Which replica leads.
     bool is_changing = false;  // Its members are being changed.
     std::array<StoreIndex, kMostReplicas> stores = {};
+    bool may_merge = false;     // Neither split nor busy of late.
+    std::uint16_t scatter = 0;  // Not zero: it is to go where this number and chance say.
 
     std::span<const StoreIndex> replicas() const { return std::span(stores).first(count); }
     StoreIndex leading() const { return stores[leader]; }
   };
 
   std::vector<Store> stores = {};
-  std::vector<Region> regions = {};
-  std::size_t voters = 3;  // That a region should have.
+  std::vector<Region> regions = {};  // In the order of keys.
+  std::size_t voters = 3;            // That a region should have.
   // All stores say theirs. Else the first one that does would get a replica of everything.
   bool has_zones = true;
 };
@@ -60,7 +65,7 @@ struct Picture {
 // What is to be done to a region. One replica goes in exchange for another, which has the data by
 // then: the region never has fewer.
 struct Order {
-  enum class Kind : std::uint8_t { kAdd, kReplace, kRemove, kLead };
+  enum class Kind : std::uint8_t { kAdd, kReplace, kRemove, kLead, kMerge /* into the next */ };
   Kind kind = Kind::kAdd;
   std::uint32_t region = 0;                      // Its place in the picture.
   Picture::StoreIndex from = Picture::kNoStore;  // Whose replica goes, or does not lead any more.

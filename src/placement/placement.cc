@@ -7,6 +7,7 @@
 #include "base/buggify.h"
 #include "base/probe.h"
 #include "codec/integers.h"
+#include "placement/picture.h"
 #include "store/peer_message.h"
 
 namespace rutile::placement {
@@ -16,6 +17,9 @@ constexpr std::uint8_t kReportFormat = 1;
 constexpr std::uint8_t kSizesFormat = 3;  // NodeNews has the one between.
 constexpr std::uint8_t kRemovedFormat = 4;
 constexpr std::uint8_t kLoadsFormat = 5;
+constexpr std::uint8_t kScatterFormat = 6;
+// Two below this have together less than half the load for which a region is split.
+constexpr std::uint64_t kTooBusyToMerge = kRequestsAProcessor / 8;
 // No process of this node asks a thousand times a millisecond, all its life long.
 constexpr int kIdsBits = 10;
 // Whoever was silent for longer may have missed reports.
@@ -308,6 +312,9 @@ void Placement::Report() {
   executor_.PostAfter(options_.report_every, [this] { Report(); });
   SendReport(/*is_regular=*/true);
   RaiseVersion();
+  MutexLock lock(mutex_);
+  busy_.Expire(clock_.Now());
+  to_scatter_.Expire(clock_.Now());
 }
 
 void Placement::SetStatusAddress(std::string address) {
@@ -368,7 +375,7 @@ void Placement::TakeNews(const NodeNews& news) {
   if (is_back && news.store != self()) {
     executor_.Post([this, store = news.store] {
       store_.SendDatagram(store, {.channel = kReportChannel, .payload = Encode(News())});
-      for (std::string& payload : BuildReports(store_.Gates())) {
+      for (std::string& payload : BuildReports(store_.LedGates())) {
         store_.SendDatagram(store, {.channel = kReportChannel, .payload = std::move(payload)});
       }
     });
@@ -416,7 +423,25 @@ void Placement::OnReport(std::string_view payload) {
 void Placement::TellSizes(const RegionNumbers& mib) { TellNumbers(kSizesFormat, mib); }
 void Placement::TellLoads(const RegionNumbers& requests) { TellNumbers(kLoadsFormat, requests); }
 
+void Placement::Scatter(const std::vector<RegionId>& regions) {
+  if (nodes().size() <= replicas()) return;
+  RegionNumbers numbers;
+  for (const RegionId region : regions) numbers[region] = 1;
+  TellNumbers(kScatterFormat, numbers);
+}
+
+std::set<RegionId> Placement::ToScatter() const {
+  MutexLock lock(mutex_);
+  return to_scatter_.All();
+}
+
+std::set<RegionId> Placement::BusyOfLate() const {
+  MutexLock lock(mutex_);
+  return busy_.All();
+}
+
 void Placement::TellNumbers(std::uint8_t format, const RegionNumbers& numbers) {
+  if (numbers.empty()) return;
   std::string payload;
   codec::PutFixed8(&payload, format);
   for (const auto& [region, number] : numbers) {
@@ -430,13 +455,22 @@ void Placement::TellNumbers(std::uint8_t format, const RegionNumbers& numbers) {
 bool Placement::TakeNumbers(std::string_view payload) {
   codec::Reader reader(payload);
   const std::uint8_t format = reader.Fixed8();
-  if (format != kSizesFormat && format != kLoadsFormat) return false;
+  if (format != kSizesFormat && format != kLoadsFormat && format != kScatterFormat) return false;
+  const Instant now = clock_.Now();
   MutexLock lock(mutex_);
   RegionNumbers& numbers = format == kSizesFormat ? sizes_ : loads_;
   while (reader.ok() && !reader.rest().empty()) {
     const RegionId region(reader.Varint());
     const std::uint64_t number = reader.Varint();
-    if (reader.ok()) numbers[region] = static_cast<std::uint32_t>(number);
+    if (!reader.ok()) break;
+    if (format == kLoadsFormat && number >= kTooBusyToMerge) busy_.Note(region, now);
+    if (format == kScatterFormat) {
+      to_scatter_.Note(region, now);
+    } else if (number == 0) {
+      numbers.erase(region);
+    } else {
+      numbers[region] = static_cast<std::uint32_t>(number);
+    }
   }
   // Regions that are no more.
   constexpr std::size_t kSpare = 1000;

@@ -21,6 +21,7 @@
 #include "placement/leader_relay.h"
 #include "placement/lease_clock.h"
 #include "placement/node_news.h"
+#include "placement/recent_regions.h"
 #include "placement/route_table.h"
 #include "placement/state.h"
 #include "placement/timestamp_oracle.h"
@@ -166,6 +167,11 @@ class Placement {
   void TellSizes(const RegionNumbers& mib);
   // How many requests a second they serve.
   void TellLoads(const RegionNumbers& requests);
+  // Their replicas are to go to stores of chance, so that neighbors do not share theirs.
+  void Scatter(const std::vector<RegionId>& regions);
+  // Of the last two minutes; and the regions that were too busy to merge in the last half hour.
+  std::set<RegionId> ToScatter() const;
+  std::set<RegionId> BusyOfLate() const;
   // A region's leader has changed: reports at once.
   void ReportSoon(RegionId region);
 
@@ -246,6 +252,8 @@ class Placement {
   ToldRegions told_regions_ GUARDED_BY(mutex_);
   RegionNumbers sizes_ GUARDED_BY(mutex_);
   RegionNumbers loads_ GUARDED_BY(mutex_);
+  RecentRegions busy_ GUARDED_BY(mutex_){Seconds(1800)};
+  RecentRegions to_scatter_ GUARDED_BY(mutex_){Seconds(120)};
   std::map<StoreId, Instant> heard_ GUARDED_BY(mutex_);
   // By order, though nobody may write that into placement's log yet. They hold nothing back.
   std::set<StoreId> given_up_ GUARDED_BY(mutex_);

@@ -68,7 +68,8 @@ Planner::Planner(const Picture& picture, const std::vector<Order>& under_way, Li
     : picture_(picture),
       limits_(limits),
       loads_(picture.stores.size()),
-      is_ordered_(picture.regions.size()) {
+      is_ordered_(picture.regions.size()),
+      stays_(picture.regions.size()) {
   const auto staying =
       static_cast<std::size_t>(std::ranges::count_if(picture.stores, [](const auto& store) {
         return store.state == DrawnState::kUp || store.state == DrawnState::kDraining;
@@ -382,7 +383,8 @@ std::vector<Order> Planner::LargestToGive(double threshold) const {
   }
   for (std::size_t i = 0; i < picture_.regions.size(); ++i) {
     const Picture::Region& region = picture_.regions[i];
-    if (is_ordered_[i] != 0 || region.is_changing || region.voters < wanted_) continue;
+    if (is_ordered_[i] != 0 || stays_[i] != 0 || region.is_changing || region.voters < wanted_)
+      continue;
     const double size = SizeOf(region);
     for (const StoreIndex from : region.replicas().first(region.voters)) {
       if (size <= best[from].size || size >= best[from].too_large) continue;
@@ -418,13 +420,18 @@ std::vector<Order> Planner::SpreadReplicas() {
 
 std::vector<Order> Planner::SpreadLeaders() {
   const double least = std::max(kLeastLeaders, kLeastShare * MeanLeaders());
+  // A node that returns has its share again after some passes, however many regions there are.
+  constexpr std::size_t kPasses = 16;
+  const std::size_t most =
+      std::max(limits_.transfers,
+               picture_.regions.size() / std::max<std::size_t>(loads_.size(), 1) / kPasses);
   std::vector<std::size_t> moved(loads_.size());
   std::vector<Order> orders;
   for (std::size_t i = 0; i < picture_.regions.size(); ++i) {
     const Picture::Region& region = picture_.regions[i];
     if (region.count == 0 || is_ordered_[i] != 0 || region.is_changing) continue;
     const StoreIndex from = region.leading();
-    if (moved[from] >= limits_.transfers || !IsLive(from)) continue;
+    if (moved[from] >= most || !IsLive(from)) continue;
     const double weight = WeightOf(region);
     StoreIndex to = Picture::kNoStore;
     for (const StoreIndex store : region.replicas().first(region.voters)) {

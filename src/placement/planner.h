@@ -2,6 +2,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <vector>
 
 #include "placement/picture.h"
@@ -20,7 +21,7 @@ class Planner {
     // Under way to a store, and likewise from one: the next region is sent as soon as disk and
     // network have taken one of these, as fast as that may be. One region may be larger.
     double mib = 512;
-    std::size_t transfers = 4;  // Of leaders from a store, in one call.
+    std::size_t transfers = 4;  // Of leaders from a store, in one call; more of thousands.
   };
   // The picture outlives it.
   Planner(const Picture& picture, const std::vector<Order>& under_way, Limits limits);
@@ -36,6 +37,12 @@ class Planner {
   // Moves replicas that share a zone to one that has none of their region. No other move takes a
   // zone from a region while a store there can keep it, so this ends, too.
   std::vector<Order> SpreadOverZones();
+  // Merges neighbors of which one is small, if they have at most `most_mib` together. Brings them
+  // onto the same stores first. Requires that the picture has all keys.
+  std::vector<Order> Merge(std::uint32_t most_mib);
+  // Each region that is to be scattered ranks the stores in an order of its own, and moves up in
+  // it.
+  std::vector<Order> Scatter();
   std::vector<Order> SpreadReplicas();
   std::vector<Order> SpreadLeaders();
 
@@ -93,6 +100,9 @@ class Planner {
   StoreIndex EmptierStore(const Picture::Region& region, StoreIndex from, double threshold) const;
   // For each store the largest region that it could give to an emptier one; the fullest first.
   std::vector<Order> LargestToGive(double threshold) const;
+  bool IsAtRest(std::uint32_t region) const;  // Whole, on stores that stay, with no order.
+  // The move that brings a replica of `region` to a store of `neighbor`, if there is one now.
+  std::optional<Order> Approach(std::uint32_t region, std::uint32_t neighbor) const;
   void Survey();
   void SortZones();
   bool Needs(const Picture::Region& region, Order* order) const;
@@ -106,7 +116,8 @@ class Planner {
   // Voters of each region, as far as there are stores for them. An even number would not survive
   // more, and so is none to begin with.
   std::size_t wanted_ = 0;
-  std::vector<char> is_ordered_;              // By region.
+  std::vector<char> is_ordered_;              // By region, as the next.
+  std::vector<char> stays_;                   // Spreading would undo what brought it there.
   std::vector<std::uint32_t> maybe_wounded_;  // Regions, as the next.
   std::vector<std::uint32_t> maybe_crowded_;
   std::vector<StoreIndex> targets_;

@@ -27,15 +27,13 @@ bool Newer(const Route& a, const Route& b) {
 }  // namespace
 
 void RouteTable::Insert(Route route) {
-  starts_[route.region.id].insert(route.region.start_key);
+  starts_.emplace(route.region.id, route.region.start_key);
   std::string start = route.region.start_key;
   by_start_.insert_or_assign(std::move(start), std::move(route));
 }
 
 void RouteTable::Erase(Routes::iterator route) {
-  const auto starts = starts_.find(route->second.region.id);
-  starts->second.erase(route->first);
-  if (starts->second.empty()) starts_.erase(starts);
+  starts_.erase({route->second.region.id, route->first});
   by_start_.erase(route);
 }
 
@@ -59,8 +57,11 @@ bool RouteTable::Report(Route route) {
     replaced.push_back(it);
   }
   std::vector<Route> left;
+  route.split_at = route.at;
   for (const auto it : replaced) {
     const store::Region& old = it->second.region;
+    const bool is_unsplit = old.epoch.version == region.epoch.version || old.merges < region.merges;
+    if (old.id == region.id && is_unsplit) route.split_at = it->second.split_at;
     if (old.start_key < region.start_key) {
       left.push_back(it->second);
       left.back().region.end_key = region.start_key;
@@ -93,12 +94,13 @@ std::optional<Route> RouteTable::FindBefore(std::string_view key) const {
 }
 
 std::optional<Route> RouteTable::Find(RegionId region) const {
-  const auto starts = starts_.find(region);
-  if (starts == starts_.end()) return std::nullopt;
-  const auto newest = std::ranges::max_element(starts->second, {}, [&](const std::string& start) {
-    return by_start_.find(start)->second.region.epoch.version;
-  });
-  return by_start_.find(*newest)->second;
+  std::optional<Route> newest;
+  for (auto start = starts_.lower_bound({region, ""});
+       start != starts_.end() && start->first == region; ++start) {
+    const Route& route = by_start_.find(start->second)->second;
+    if (!newest || newest->region.epoch.version < route.region.epoch.version) newest = route;
+  }
+  return newest;
 }
 
 std::vector<Route> RouteTable::Scan(std::string_view start, std::string_view end,

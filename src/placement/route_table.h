@@ -6,6 +6,7 @@
 #include <set>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "base/ids.h"
@@ -20,6 +21,7 @@ struct Route {
   std::optional<store::Peer> leader = {};  // Nothing: nobody has claimed it yet.
   Term term = {};                          // In which `leader` led.
   Instant at = {};                         // When that was last heard.
+  Instant split_at = {};  // When it was first heard of after its last split; the table keeps it.
 
   friend bool operator==(const Route&, const Route&) = default;
 };
@@ -50,7 +52,7 @@ class RouteTable {
   void Erase(Routes::iterator route);
 
   Routes by_start_;
-  std::map<RegionId, std::set<std::string>> starts_;  // Several, where some keep the old one.
+  std::set<std::pair<RegionId, std::string>> starts_;  // Several, where some keep the old one.
 };
 
 }  // namespace rutile::placement

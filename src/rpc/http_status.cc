@@ -113,9 +113,10 @@ class Mailbox {
   std::optional<std::string> text_;
 };
 
-void AnswerStatus(node::Node& node, httplib::Response& response) {
+void AnswerStatus(node::Node& node, bool is_brief, httplib::Response& response) {
   const auto mailbox = std::make_shared<Mailbox>();
-  node.CollectStatus([mailbox](std::string json) { mailbox->Put(std::move(json)); });
+  node.CollectStatus([mailbox](std::string json) { mailbox->Put(std::move(json)); },
+                     {.is_brief = is_brief});
   const std::optional<std::string> json = mailbox->Take();
   if (!json) {
     response.status = 503;
@@ -198,8 +199,9 @@ class HttpStatusServer::Impl {
     };
     server_.Get("/", page(ClusterPage()));
     server_.Get("/node", page(StatusPage()));
-    server_.Get("/status",
-                [this](const Request&, Response& response) { AnswerStatus(node_, response); });
+    server_.Get("/status", [this](const Request& request, Response& response) {
+      AnswerStatus(node_, request.has_param("brief"), response);
+    });
     server_.Get("/cluster", [this](const Request&, Response& response) {
       response.set_content(node_.DescribeCluster(), "application/json");
     });

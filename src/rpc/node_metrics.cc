@@ -162,13 +162,8 @@ std::string RenderNodeMetrics(node::Node& node) {
               "Processor time that this process has used, in user mode and in the kernel.",
               CpuSeconds());
 
-  std::size_t regions = 0;
-  std::size_t leaders = 0;
-  for (const store::GateState& gate : node.store().Gates()) {
-    if (gate.region->id < store::kFirstUserRegion) continue;
-    ++regions;
-    if (gate.is_leader) ++leaders;
-  }
+  const std::size_t regions = node.store().CountReplicas();
+  const std::size_t leaders = node.store().CountLed();
   constexpr std::string_view kRegions = "tikv_raftstore_region_count";
   constexpr std::string_view kRegionsHelp = "Regions of keys on this node, and those it leads.";
   numbers.Gauge(kRegions, kRegionsHelp, static_cast<double>(regions), {{"type", "region"}});

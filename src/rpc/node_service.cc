@@ -46,11 +46,13 @@ void Refuse(const Status& status, Response* out) {
 void NodeService::Register(Methods* methods) {
   methods->Handle<StatusRequest, StatusResponse>(
       "/rutile.Node/Status",
-      [this](const StatusRequest& /*request*/, StatusResponse* response, Done done) {
-        node_.CollectStatus([response, done = std::move(done)](std::string json) mutable {
-          response->set_json(std::move(json));
-          done();
-        });
+      [this](const StatusRequest& request, StatusResponse* response, Done done) {
+        node_.CollectStatus(
+            [response, done = std::move(done)](std::string json) mutable {
+              response->set_json(std::move(json));
+              done();
+            },
+            {.is_brief = request.brief(), .region = RegionId(request.region_id())});
       });
   methods->Handle<ChangeMembersRequest, ChangeMembersResponse>(
       "/rutile.Node/ChangeMembers",

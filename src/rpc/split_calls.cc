@@ -44,16 +44,17 @@ void AwaitNews(const placement::Placement& placement, Executor& executor,
 }
 
 // Regions that are split lie where the one was, and are led there. Each chooses a voter by its id,
-// so that many are led by all, whoever asks how often.
+// so that many are led by all, whoever asks how often. Placement moves their replicas afterwards.
 class Scatter {
  public:
   using Done = UniqueFunction<void(std::vector<RegionId> failed)>;
-  Scatter(const placement::Placement& placement, const std::shared_ptr<RegionCalls>& regions)
+  Scatter(placement::Placement& placement, const std::shared_ptr<RegionCalls>& regions)
       : placement_(placement), regions_(regions) {}
 
   void Run(const std::vector<RegionId>& ids, Done done) const {
     AwaitNews(placement_, regions_->executor(), ids,
               [self = *this, ids, done = std::move(done)]() mutable {
+                self.placement_.Scatter(ids);
                 self.MoveAll(ids, std::move(done));
               });
   }
@@ -106,7 +107,7 @@ class Scatter {
     done(Status(Code::kUnavailable, "its leader's store is not known"));
   }
 
-  const placement::Placement& placement_;
+  placement::Placement& placement_;
   const std::shared_ptr<RegionCalls> regions_;
 };
 

@@ -98,9 +98,11 @@ const show = (text) => {
   fill("members", ["Name", "Address", "#Store", "Version", "", "State"],
        s.members.map((m) => memberRow(m, s.placement_leader)), "none");
   const chosen = choose(s.replicas);
-  const led = s.replicas.filter((r) => r.role === "leader").length;
-  $("more").textContent = chosen.length === s.replicas.length ? "" :
-      `${chosen.length} of ${s.replicas.length} replicas, of which this node leads ${led}`;
+  const all = s.replicas.length + (s.unlisted?.replicas ?? 0);
+  const led = s.replicas.filter((r) => r.role === "leader").length + (s.unlisted?.leads ?? 0);
+  $("more").textContent = chosen.length === all ? "" :
+      `${chosen.length} of ${all} replicas, of which this node leads ${led}` +
+      (s.unlisted ? ". Of so many, rutile status --region or --key finds a healthy one" : "");
   fill("replicas", ["Region", "Keys", "Role", "#Term", "Log", "#Applied", "#Committed", "#Durable",
        "#Last", "#In memory"], chosen.map(replicaRow),
        "none that is not as it should be");
@@ -113,7 +115,7 @@ const show = (text) => {
 };
 let latest = "";
 $("find").oninput = () => latest && show(latest);
-follow("/status", (text) => show(latest = text));
+follow("/status?brief", (text) => show(latest = text));
 )html";
 
 }  // namespace

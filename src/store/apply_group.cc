@@ -10,6 +10,7 @@ namespace {
 
 // More would save nothing, and keep the first one's clients waiting.
 constexpr std::size_t kMostSharedBytes = std::size_t{256} << 10;
+constexpr Duration kKeepDeletions = Seconds(20);
 
 }  // namespace
 
@@ -25,6 +26,14 @@ void ApplyGroup::Post(Task turn) {
 void ApplyGroup::Share(engine::WriteBatch changes, Written written) {
   changes_.Append(std::move(changes));
   waiting_.push_back(std::move(written));
+}
+
+void ApplyGroup::FlushSoon() {
+  if (std::exchange(will_flush_, true)) return;
+  executor_.PostAfter(kKeepDeletions, [this] {
+    will_flush_ = false;
+    engine_.StartFlush();
+  });
 }
 
 void ApplyGroup::Run() {

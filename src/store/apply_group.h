@@ -24,6 +24,9 @@ class ApplyGroup {
   void Post(Task turn);
   // As the last thing in a turn. `written` runs on the executor.
   void Share(engine::WriteBatch changes, Written written);
+  // In a turn that deletes a range. Deletions free the disk only once they are in files, and an
+  // idle engine would keep them in memory for ever.
+  void FlushSoon();
 
  private:
   void Run();
@@ -31,8 +34,9 @@ class ApplyGroup {
 
   engine::KvEngine& engine_;
   Executor& executor_;
-  engine::WriteBatch changes_;  // Only on the executor, as the next.
+  engine::WriteBatch changes_;  // Only on the executor, as the next two.
   std::vector<Written> waiting_;
+  bool will_flush_ = false;
 
   Mutex mutex_;
   std::vector<Task> turns_ GUARDED_BY(mutex_);

@@ -11,6 +11,7 @@
 #include "engine/delete_range.h"
 #include "store/membership.h"
 #include "store/split.h"
+#include "store/tombstone.h"
 
 namespace rutile::store {
 
@@ -48,6 +49,10 @@ bool IsSplitOf(const Region& region, const Entry& entry) {
          IsSplit(entry.payload.view());
 }
 
+bool IsMergeOf(RegionId region, const Entry& entry) {
+  return entry.type == EntryType::kNormal && IsMerge(region, entry.payload.view());
+}
+
 }  // namespace
 
 // Collects the changes of many entries. Whatever reaches the engine carries the position of the
@@ -70,6 +75,7 @@ class ApplyQueue::Batch final : public ApplyBatch {
   // rest of the range goes with this one, which is applied again after a crash.
   Status DeleteRange(engine::Family family, std::string begin, std::string end) override {
     RUTILE_RETURN_IF_ERROR(Flush());
+    if (queue_.options_.group != nullptr) queue_.options_.group->FlushSoon();
     return queue_.NoteDamage(engine::DeleteRange(queue_.engine_, family, begin, end, &changes_));
   }
 
@@ -87,7 +93,7 @@ class ApplyQueue::Batch final : public ApplyBatch {
   Status Flush() {
     if (reached_ == queue_.applied_) return {};
     engine::WriteBatch current = TakeCurrent();
-    changes_.Put(engine::Family::kMeta, codec::AppliedKey(queue_.options_.region.id),
+    changes_.Put(engine::Family::kMeta, codec::AppliedKey(queue_.options_.region),
                  EncodeApplied(reached_));
     RUTILE_RETURN_IF_ERROR(Write());
     changes_ = std::move(current);
@@ -137,9 +143,9 @@ class ApplyQueue::Batch final : public ApplyBatch {
   bool has_marks_ = false;
 };
 
-ApplyQueue::ApplyQueue(const Options& options, engine::KvEngine& engine, FileSystem& files,
-                       Executor& executor, std::unique_ptr<StateMachine> machine, LogId applied,
-                       Callbacks callbacks)
+ApplyQueue::ApplyQueue(const Options& options, Region as_applied, engine::KvEngine& engine,
+                       FileSystem& files, Executor& executor, std::unique_ptr<StateMachine> machine,
+                       LogId applied, Callbacks callbacks)
     : options_(options),
       engine_(engine),
       files_(files),
@@ -147,12 +153,25 @@ ApplyQueue::ApplyQueue(const Options& options, engine::KvEngine& engine, FileSys
       callbacks_(std::move(callbacks)),
       machine_(std::move(machine)),
       applied_(applied),
-      region_(options.region) {
+      region_(std::move(as_applied)) {
   if (options_.watcher != nullptr) options_.watcher->Learn(region_);
 }
 
 void ApplyQueue::PushEntries(LogSlice slice, std::vector<Proposal> proposals) {
-  Push({.slice = std::move(slice), .proposals = std::move(proposals)});
+  const auto merges = [this](const Entry& entry) { return IsMergeOf(options_.region, entry); };
+  if (std::ranges::none_of(slice.entries, merges)) {
+    return Push({.slice = std::move(slice), .proposals = std::move(proposals)});
+  }
+  // One by one, so that the queue can wait before any of them.
+  auto proposal = proposals.begin();
+  for (Entry& entry : slice.entries) {
+    Work work{.slice = {.prev = std::exchange(slice.prev, entry.id)}, .merges = merges(entry)};
+    if (proposal != proposals.end() && proposal->id == entry.id) {
+      work.proposals.push_back(std::move(*proposal++));
+    }
+    work.slice.entries.push_back(std::move(entry));
+    Push(std::move(work));
+  }
 }
 
 void ApplyQueue::PushInstall(LogId id) { Push({.install = id}); }
@@ -189,9 +208,11 @@ void ApplyQueue::Schedule() {
 std::vector<ApplyQueue::Work> ApplyQueue::Take() {
   MutexLock lock(mutex_);
   scheduled_ = false;
-  auto end = std::ranges::find_if(waiting_, [](const Work& work) { return !!work.install; });
-  if (end == waiting_.begin() && end != waiting_.end() && installs_allowed_ > 0) {
-    --installs_allowed_;
+  auto end =
+      std::ranges::find_if(waiting_, [](const Work& work) { return work.install || work.merges; });
+  if (end == waiting_.end()) return std::exchange(waiting_, {});
+  if (end == waiting_.begin() && (end->merges || installs_allowed_ > 0)) {
+    if (end->install) --installs_allowed_;
     ++end;
   }
   std::vector<Work> works(std::make_move_iterator(waiting_.begin()), std::make_move_iterator(end));
@@ -207,17 +228,68 @@ bool ApplyQueue::HasMore() {
   return is_due && !std::exchange(scheduled_, true);
 }
 
+Result<std::optional<Growth>> ApplyQueue::GrowthBy(const Work& work) const {
+  std::optional<Growth> growth;
+  if (work.install) {
+    const SnapshotFile file(files_, region_.id, *work.install);
+    RUTILE_ASSIGN_OR_RETURN(Region brought, ReadDescriptor(file, region_.id));
+    if (brought.merges > 0) growth = {.target = std::move(brought)};
+  } else if (work.merges && !machine_->ObstacleToMerge()) {
+    RUTILE_ASSIGN_OR_RETURN(MergeCommand command,
+                            DecodeMerge(work.slice.entries.front().payload.view()));
+    std::optional<Region> after = RegionAfter(region_, command);
+    if (after && command.kind == MergeCommand::Kind::kAbsorb) {
+      growth = {.target = *std::move(after), .source = std::move(command.other)};
+    }
+  }
+  return growth;
+}
+
+bool ApplyQueue::AwaitsRoom(std::vector<Work>& works) {
+  if (failed_ || !callbacks_.make_room) return false;
+  Result<std::optional<Growth>> growth = GrowthBy(works.front());
+  if (!growth.ok()) {
+    Fail(NoteDamage(growth.status()), std::move(works), {});
+    if (HasMore()) Schedule();
+    return true;
+  }
+  if (!growth.value()) return false;
+  held_ = std::move(works);
+  callbacks_.make_room(*std::move(growth).value());
+  return true;
+}
+
+void ApplyQueue::OnRoom(Room room) {
+  executor_.Post(WhileOwned([this, room] {
+    if (room == Room::kSourceLost) {
+      // As good as damage: this replica gets the merged region from its peers.
+      Fail(NoteDamage(
+               Status(Code::kCorruption, "the data of the region that it absorbs are not here")),
+           {}, {});
+    }
+    Carry(std::exchange(held_, {}));
+  }));
+}
+
 void ApplyQueue::Run() {
   std::vector<Work> works;
-  if (installing_ == nullptr) {
+  if (installing_ == nullptr && held_.empty()) {
     works = Take();
-    if (works.empty()) return;
+    if (works.empty() || AwaitsRoom(works)) return;
   } else {
     MutexLock lock(mutex_);
     scheduled_ = false;
-    if (takes_tables_) return;
+    if (takes_tables_ || !held_.empty()) return;
   }
-  if (failed_) return LeaveOut(std::move(works), {});
+  Carry(std::move(works));
+}
+
+void ApplyQueue::Carry(std::vector<Work> works) {
+  if (failed_) {
+    LeaveOut(std::move(works), {});
+    if (HasMore()) Schedule();
+    return;
+  }
   const Instant begin = Now();
   const Instant oldest = works.empty() ? begin : works.front().since;
   std::vector<Answer> answers;
@@ -233,8 +305,8 @@ void ApplyQueue::Run() {
 void ApplyQueue::Fail(Status status, std::vector<Work> works, std::vector<Answer> answers) {
   failed_ = true;
   installing_ = nullptr;
-  status = std::move(status).WithContext("region " + ToString(options_.region.id) +
-                                         ": apply after " + ToString(applied_));
+  status = std::move(status).WithContext("region " + ToString(options_.region) + ": apply after " +
+                                         ToString(applied_));
   if (met_damage_ && callbacks_.on_damage) {
     callbacks_.on_damage(status, /*is_stuck=*/true);
   } else {
@@ -376,15 +448,43 @@ Result<WriteOutcome> ApplyQueue::ApplySplit(const Entry& entry, Batch& batch) {
                         EncodeApplied(kFirstOfGroup));
   }
   batch.NoteMarks();
-  split_ = std::move(parts);
+  reshaped_ = std::move(parts);
   return WriteOutcome(CommandResult());
 }
 
-Status ApplyQueue::EndSplit(Batch& batch) {
-  std::vector<Region> parts = std::exchange(split_, {});
+// The wider target and the source's tombstone reach the engine in one write, with the position.
+Result<WriteOutcome> ApplyQueue::ApplyMerge(const Entry& entry, Batch& batch) {
+  using Kind = MergeCommand::Kind;
+  RUTILE_ASSIGN_OR_RETURN(const MergeCommand command, DecodeMerge(entry.payload.view()));
+  std::optional<Region> after = RegionAfter(region_, command);
+  RUTILE_SOMETIMES(!after && command.kind == Kind::kAbsorb, "store: an Absorb comes too late");
+  if (!after) return WriteOutcome(RegionError(EpochNotMatch{{region_}}));
+  if (command.kind == Kind::kFreeze || command.kind == Kind::kAbsorb) {
+    if (auto obstacle = machine_->ObstacleToMerge()) return WriteOutcome(*std::move(obstacle));
+  }
+  if (command.kind == Kind::kAbsorb) {
+    const Region& source = command.other;
+    const Status status = machine_->Absorb(source, batch);
+    met_damage_ = false;  // The source is out of the store by now: only a restart brings it back.
+    RUTILE_RETURN_IF_ERROR(status);
+    batch.changes().Put(engine::Family::kMeta, codec::TombstoneKey(source.id),
+                        EncodeTombstone({.peer = source.LastPeer(), .last = AsAbsorbed(source)}));
+    batch.changes().Delete(engine::Family::kMeta, codec::RegionKey(source.id));
+    batch.changes().Delete(engine::Family::kMeta, codec::AppliedKey(source.id));
+    batch.NoteMarks();
+    absorbed_ = source;
+  }
+  batch.changes().Put(engine::Family::kMeta, codec::RegionKey(region_.id), EncodeRegion(*after));
+  reshaped_ = {*std::move(after)};
+  return WriteOutcome(CommandResult());
+}
+
+Status ApplyQueue::EndReshaping(Batch& batch) {
+  std::vector<Region> parts = std::exchange(reshaped_, {});
   region_ = std::move(parts.back());
   parts.pop_back();
   RUTILE_RETURN_IF_ERROR(batch.Flush());
+  if (absorbed_) callbacks_.on_absorbed(*std::exchange(absorbed_, Rare<Region>()));
   region_changed_ = true;
   std::ranges::move(parts, std::back_inserter(parts_));
   return NoteDamage(machine_->Load(engine_));
@@ -396,7 +496,12 @@ Status ApplyQueue::ApplyEntries(Work& work, Batch& batch, std::vector<Answer>& a
   auto proposal = work.proposals.begin();
   for (const Entry& entry : work.slice.entries) {
     WriteOutcome outcome;
-    if (IsSplitOf(region_, entry)) {
+    if (work.merges) {
+      RUTILE_ASSIGN_OR_RETURN(outcome, ApplyMerge(entry, batch));
+    } else if (region_.frozen && entry.type == EntryType::kNormal) {
+      RUTILE_SOMETIMES(true, "store: a write comes behind a Freeze");
+      outcome = RegionError(Merging{region_.id});
+    } else if (IsSplitOf(region_, entry)) {
       RUTILE_ASSIGN_OR_RETURN(outcome, ApplySplit(entry, batch));
     } else if (entry.type == EntryType::kNormal) {
       RUTILE_ASSIGN_OR_RETURN(outcome, ApplyCommand(entry, batch));
@@ -404,7 +509,7 @@ Status ApplyQueue::ApplyEntries(Work& work, Batch& batch, std::vector<Answer>& a
       RUTILE_RETURN_IF_ERROR(ApplyConfiguration(entry, batch));
     }
     batch.Advance(entry.id);
-    if (!split_.empty()) RUTILE_RETURN_IF_ERROR(EndSplit(batch));
+    if (!reshaped_.empty()) RUTILE_RETURN_IF_ERROR(EndReshaping(batch));
     RUTILE_RETURN_IF_ERROR(LookNow(batch));
     if (proposal != work.proposals.end() && proposal->id == entry.id) {
       answers.push_back({std::move(proposal->done), std::move(outcome)});
@@ -431,7 +536,7 @@ Status ApplyQueue::BeginInstall(LogId id) {
     std::ranges::move(machine_->Ranges(region), std::back_inserter(held));
   }
   RUTILE_ASSIGN_OR_RETURN(installing_,
-                          SnapshotInstall::Begin(engine_, files_, options_.region.id, id, held));
+                          SnapshotInstall::Begin(engine_, files_, options_.region, id, held));
   return {};
 }
 

@@ -21,6 +21,7 @@
 #include "store/data_watcher.h"
 #include "store/log_metrics.h"
 #include "store/marks_cache.h"
+#include "store/merge.h"
 #include "store/region.h"
 #include "store/snapshot_install.h"
 #include "store/state_machine.h"
@@ -44,7 +45,7 @@ struct Proposal {
 class ApplyQueue {
  public:
   struct Options {
-    Region region = {};  // The descriptor as applied.
+    RegionId region = {};
     PeerId self = {};
     std::size_t max_batch_bytes = std::size_t{4} << 20;
     const Clock* clock = nullptr;    // With both, how long all takes is measured.
@@ -68,10 +69,14 @@ class ApplyQueue {
     // Data or the snapshot's file are damaged. `is_stuck`: nothing is applied any more; else one
     // command is given up, since there is no other replica. Null: on_failure is told.
     UniqueFunction<void(const Status&, bool is_stuck)> on_damage = {};
+    // Nothing more is applied until OnRoom() is called. Only for regions that merge, as the next.
+    UniqueFunction<void(Growth)> make_room = {};
+    // The engine has the tombstone of `source`, and its keys as this region's.
+    UniqueFunction<void(const Region& source)> on_absorbed = {};
   };
 
   // `applied` is what the engine holds. The references must outlive the queue.
-  ApplyQueue(const Options& options, engine::KvEngine& engine, FileSystem& files,
+  ApplyQueue(const Options& options, Region as_applied, engine::KvEngine& engine, FileSystem& files,
              Executor& executor, std::unique_ptr<StateMachine> machine, LogId applied,
              Callbacks callbacks);
 
@@ -87,6 +92,7 @@ class ApplyQueue {
   // it begins there, a crash in the middle would leave a mixture that nothing repairs.
   void PushInstall(LogId id);
   void MayInstall();
+  void OnRoom(Room room);  // Any thread; not kNotYet.
   // The group is at its end here: when all that was pushed before is done, `stopped` runs on the
   // apply executor with the descriptor as applied, and nothing after it is taken.
   using Stopped = UniqueFunction<void(const Region& region)>;
@@ -116,6 +122,7 @@ class ApplyQueue {
     LogSlice slice = {};
     std::vector<Proposal> proposals = {};
     std::optional<LogId> install = {};
+    bool merges = false;  // It is one entry, a step of a merge.
     Stopped stopped = {};
     Look look = {};
     Index look_at = {};
@@ -141,7 +148,7 @@ class ApplyQueue {
   }
   void Push(Work work);
   void Schedule();
-  // What may be done now, in order. An install comes alone.
+  // What may be done now, in order. An install comes alone, and so does a step of a merge.
   std::vector<Work> Take();
   // Whether another turn is due that nobody has asked for. Then the caller has.
   bool HasMore();
@@ -154,8 +161,13 @@ class ApplyQueue {
   Status ApplyConfiguration(const Entry& entry, Batch& batch);
   Result<WriteOutcome> ApplyCommand(const Entry& entry, Batch& batch);
   Result<WriteOutcome> ApplySplit(const Entry& entry, Batch& batch);
-  // Once the entry is complete.
-  Status EndSplit(Batch& batch);
+  Result<WriteOutcome> ApplyMerge(const Entry& entry, Batch& batch);
+  // Of a split or a step of a merge, once the entry is complete.
+  Status EndReshaping(Batch& batch);
+  // Whether the store has to make room before the first of `works`. Then they wait here for that.
+  bool AwaitsRoom(std::vector<Work>& works);
+  Result<std::optional<Growth>> GrowthBy(const Work& work) const;
+  void Carry(std::vector<Work> works);
   Status ApplyEntries(Work& work, Batch& batch, std::vector<Answer>& answers);
   // Takes one turn for each batch, so that the other regions of the executor do not wait for all of
   // it. Nothing else of this region is applied meanwhile.
@@ -185,13 +197,15 @@ class ApplyQueue {
   Look look_;      // That waits,
   Index look_at_;  // and for what.
   std::unique_ptr<SnapshotInstall> installing_;
-  bool takes_tables_ = false;    // On the background executor; then installing_ is left alone.
-  bool took_tables_ = false;     // Of installing_.
-  bool region_changed_ = false;  // And nobody told yet.
-  std::vector<Region> split_;    // What the entry that is being applied makes of it.
-  std::vector<Region> parts_;    // That were split off, and nobody told yet.
-  bool met_damage_ = false;      // Since that was last reset.
-  bool failed_ = false;          // Or stopped: nothing is applied any more.
+  bool takes_tables_ = false;     // On the background executor; then installing_ is left alone.
+  bool took_tables_ = false;      // Of installing_.
+  bool region_changed_ = false;   // And nobody told yet.
+  std::vector<Region> reshaped_;  // What the entry that is being applied makes of it.
+  Rare<Region> absorbed_;         // Likewise, the source.
+  std::vector<Work> held_;        // Until OnRoom().
+  std::vector<Region> parts_;     // That were split off, and nobody told yet.
+  bool met_damage_ = false;       // Since that was last reset.
+  bool failed_ = false;           // Or stopped: nothing is applied any more.
 
   MarksCache marks_;
   std::atomic<std::uint64_t> records_changed_ = 0;

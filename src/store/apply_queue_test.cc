@@ -88,8 +88,9 @@ class ApplyQueueTest : public ::testing::Test {
         std::make_unique<testing::WatchedEngine>(engine::OpenMemoryEngine(files_, "kv").value());
     applied_.clear();
     queue_ = std::make_unique<ApplyQueue>(
-        ApplyQueue::Options{.region = kDescriptor, .max_batch_bytes = max_batch_bytes}, *engine_,
-        files_, executor_, std::make_unique<ScriptedMachine>(applied_, loads_), AppliedInEngine(),
+        ApplyQueue::Options{.region = kDescriptor.id, .max_batch_bytes = max_batch_bytes},
+        kDescriptor, *engine_, files_, executor_,
+        std::make_unique<ScriptedMachine>(applied_, loads_), AppliedInEngine(),
         ApplyQueue::Callbacks{
             .on_applied = [this](Index index) { events_.push_back("applied " + ToString(index)); },
             .on_region = [this](

@@ -203,6 +203,20 @@ TEST(PeerMessageCodec, SnapshotPartsAndDatagrams) {
   EXPECT_EQ(std::get<Datagram>(DecodePeerMessage(Encode(datagram)).value()).payload, "report");
 }
 
+TEST(PeerMessageCodec, GoldenBytesOfLeases) {
+  const Beat beat{.incarnation = 1, .trouble = 2, .number = 3, .support = Support{4, 5, 6}};
+  EXPECT_EQ(Hex(Encode(beat)), "0a010203040506");
+  EXPECT_EQ(std::get<Beat>(DecodePeerMessage(Encode(beat)).value()), beat);
+  const std::string query =
+      Encode(PledgeQuery{.region = RegionId(7), .term = Term(8), .is_over = true});
+  EXPECT_EQ(Hex(query), "0c070801");
+  EXPECT_TRUE(std::get<PledgeQuery>(DecodePeerMessage(query).value()).is_over);
+  const raft::Message reply{.type = raft::MessageType::kHeartbeatReply};
+  const std::string pledged = Encode(RegionId(7), reply, /*pledge=*/9);
+  EXPECT_EQ(Hex(pledged), "0b0709" + Hex(Encode(RegionId(7), reply, 0).substr(2)));
+  EXPECT_EQ(std::get<RaftEnvelope>(DecodePeerMessage(pledged).value()).pledge, 9u);
+}
+
 TEST(HardStateCodec, RoundTrip) {
   const raft::HardState state{Term(5), PeerId(2), Index(77)};
   EXPECT_EQ(DecodeHardState(EncodeHardState(state)).value(), state);

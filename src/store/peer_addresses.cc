@@ -1,5 +1,6 @@
 #include "store/peer_addresses.h"
 
+#include <algorithm>
 #include <set>
 
 #include "store/membership.h"
@@ -18,22 +19,25 @@ void PeerAddresses::Learn(const LogSlice& slice) {
 }
 
 void PeerAddresses::Learn(PeerId peer, StoreId store) {
-  if (!peer.IsZero() && !store.IsZero()) stores_[peer] = store;
+  if (peer.IsZero() || store.IsZero()) return;
+  const auto found = std::ranges::find(known_, peer, &Address::peer);
+  if (found == known_.end()) return known_.push_back({.peer = peer, .store = store});
+  found->store = store;
 }
 
 void PeerAddresses::Forget(const Region& region) {
-  std::erase_if(stores_, [&](const auto& known) { return region.HasRemoved(known.first); });
+  std::erase_if(known_, [&](const auto& known) { return region.HasRemoved(known.peer); });
 }
 
 std::optional<Peer> PeerAddresses::Find(PeerId peer) const {
-  const auto found = stores_.find(peer);
-  if (found == stores_.end()) return std::nullopt;
-  return Peer{.id = peer, .store = found->second};
+  const auto found = std::ranges::find(known_, peer, &Address::peer);
+  if (found == known_.end()) return std::nullopt;
+  return Peer{.id = peer, .store = found->store};
 }
 
 std::vector<StoreId> PeerAddresses::Stores() const {
   std::set<StoreId> stores;
-  for (const auto& [peer, store] : stores_) stores.insert(store);
+  for (const auto& [peer, store] : known_) stores.insert(store);
   return {stores.begin(), stores.end()};
 }
 

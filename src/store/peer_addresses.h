@@ -1,6 +1,5 @@
 #pragma once
 
-#include <map>
 #include <optional>
 #include <vector>
 
@@ -28,7 +27,12 @@ class PeerAddresses {
   std::vector<StoreId> Stores() const;
 
  private:
-  std::map<PeerId, StoreId> stores_;
+  struct Address {
+    PeerId peer = {};
+    StoreId store = {};
+  };
+
+  std::vector<Address> known_;  // A handful.
 };
 
 }  // namespace rutile::store

@@ -32,6 +32,7 @@ struct GateState {
   // The engine holds one state of the region, not parts of two.
   bool whole = false;
   bool is_retired = false;  // It takes no further part.
+  Index applied = {};
 };
 
 // A reader under the lease takes three steps in this order: ready_term(), its engine snapshot,

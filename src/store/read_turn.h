@@ -2,6 +2,9 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
 
 #include "base/status.h"
 
@@ -57,6 +60,15 @@ class ReadTurn {
   void GoOn() { goes_on_ = true; }
   bool goes_on() const { return goes_on_; }
   std::size_t kept_bytes() const { return kept_bytes_; }
+  std::size_t bytes() const { return bytes_; }
+
+  // The read is one of the store's LoadSamples: `*key` gets the first key that its reader notes, in
+  // the form of borders.
+  void WantKey(std::optional<std::string>* key) { key_ = key; }
+  bool wants_key() const { return key_ != nullptr && !key_->has_value(); }
+  void NoteKey(std::string_view key) {
+    if (wants_key()) *key_ = key;
+  }
 
  private:
   static constexpr std::size_t kStepsOfLookup = 8;
@@ -69,6 +81,7 @@ class ReadTurn {
   std::size_t bytes_ = 0;
   std::size_t kept_bytes_ = 0;
   bool goes_on_ = false;
+  std::optional<std::string>* key_ = nullptr;
 };
 
 }  // namespace rutile::store

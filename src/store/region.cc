@@ -12,6 +12,9 @@ namespace {
 constexpr std::uint8_t kRegionFormat = 1;
 constexpr std::uint8_t kJoint = 1;
 constexpr std::uint8_t kHasLastPeer = 2;  // last_peer follows the peers.
+constexpr std::uint8_t kHasMerged = 4;
+constexpr std::uint8_t kFrozen = 8;
+constexpr std::uint8_t kAllFlags = 15;
 
 }  // namespace
 
@@ -39,7 +42,9 @@ std::string EncodeRegion(const Region& region) {
   std::string out;
   const bool has_last_peer = !region.last_peer.IsZero();
   codec::PutFixed8(&out, static_cast<std::uint8_t>(kRegionFormat + (region.joint ? kJoint : 0) +
-                                                   (has_last_peer ? kHasLastPeer : 0)));
+                                                   (has_last_peer ? kHasLastPeer : 0) +
+                                                   (region.merges > 0 ? kHasMerged : 0) +
+                                                   (region.frozen ? kFrozen : 0)));
   codec::PutVarint(&out, region.id.value());
   codec::PutBytes(&out, region.start_key);
   codec::PutBytes(&out, region.end_key);
@@ -52,15 +57,26 @@ std::string EncodeRegion(const Region& region) {
     codec::PutFixed8(&out, static_cast<std::uint8_t>(peer.role));
   }
   if (has_last_peer) codec::PutVarint(&out, region.last_peer.value());
+  if (region.merges > 0) {
+    codec::PutVarint(&out, region.merges);
+    codec::PutVarint(&out, region.absorbed.value());
+  }
+  if (region.frozen) {
+    codec::PutVarint(&out, region.frozen->target.value());
+    codec::PutVarint(&out, region.frozen->epoch.conf_version);
+    codec::PutVarint(&out, region.frozen->epoch.version);
+    codec::PutVarint(&out, region.frozen->merges);
+    codec::PutFixed8(&out, region.frozen->is_absorbed ? 1 : 0);
+  }
   return out;
 }
 
 Result<Region> DecodeRegion(std::string_view bytes) {
   codec::Reader reader(bytes);
   const std::uint8_t format = reader.Fixed8();
-  if (format < kRegionFormat || format > kRegionFormat + kJoint + kHasLastPeer) {
+  if (format < kRegionFormat || format > kRegionFormat + kAllFlags) {
     return Status(Code::kCorruption, "region descriptor: unknown format " + std::to_string(format) +
-                                         ", expected 1 to 4");
+                                         ", expected 1 to 16");
   }
   const std::uint8_t flags = format - kRegionFormat;
   Region region;
@@ -71,6 +87,7 @@ Result<Region> DecodeRegion(std::string_view bytes) {
   region.epoch.conf_version = reader.Varint();
   region.epoch.version = reader.Varint();
   const std::uint64_t count = reader.Varint();
+  region.peers.reserve(std::min<std::uint64_t>(count, reader.rest().size()));
   for (std::uint64_t i = 0; i < count && reader.ok(); ++i) {
     Peer peer;
     peer.id = PeerId(reader.Varint());
@@ -83,6 +100,18 @@ Result<Region> DecodeRegion(std::string_view bytes) {
     region.peers.push_back(peer);
   }
   if ((flags & kHasLastPeer) != 0) region.last_peer = PeerId(reader.Varint());
+  if ((flags & kHasMerged) != 0) {
+    region.merges = reader.Varint();
+    region.absorbed = RegionId(reader.Varint());
+    if (region.merges == 0)
+      return Status(Code::kCorruption, "region descriptor: no count of merges");
+  }
+  if ((flags & kFrozen) != 0) {
+    region.frozen = Freeze{.target = RegionId(reader.Varint()),
+                           .epoch = {.conf_version = reader.Varint(), .version = reader.Varint()},
+                           .merges = reader.Varint(),
+                           .is_absorbed = reader.Fixed8() != 0};
+  }
   if (!reader.Done()) return Status(Code::kCorruption, "region descriptor: wrong length");
   return region;
 }
@@ -104,6 +133,7 @@ std::string ToString(const Region& region) {
     }
   }
   if (region.joint) out += " joint";
+  if (region.frozen) out += " frozen for " + ToString(region.frozen->target);
   return out;
 }
 

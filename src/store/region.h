@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "base/ids.h"
+#include "base/rare.h"
 #include "base/status.h"
 #include "engine/kv_engine.h"
 
@@ -17,7 +18,7 @@ inline constexpr RegionId kPlacementRegion{1};
 inline constexpr RegionId kFirstUserRegion{2};
 
 // Tells a client whether what it knows of a region is still true: `conf_version` grows with every
-// change of members, `version` with every split and merge.
+// change of members and each step towards a merge, `version` with every split and merge.
 struct RegionEpoch {
   std::uint64_t conf_version = 0;
   std::uint64_t version = 0;
@@ -44,6 +45,16 @@ struct Peer {
   friend bool operator==(const Peer&, const Peer&) = default;
 };
 
+// A region stands still, to be absorbed by the one behind it: see merge.h.
+struct Freeze {
+  RegionId target = {};
+  RegionEpoch epoch = {};    // In which alone the target may absorb it,
+  std::uint64_t merges = 0;  // and how many it had absorbed by then.
+  bool is_absorbed = false;  // It is no more. Only tombstones and news say so.
+
+  friend bool operator==(const Freeze&, const Freeze&) = default;
+};
+
 // A range of keys and its replicas. Borders are the bytes that clients compare with: plain for raw
 // keys, memory-comparable for transactional ones.
 struct Region {
@@ -56,6 +67,9 @@ struct Region {
   // The highest id that any peer of this region ever had; zero if that is one of `peers`. Ids only
   // grow, so a peer that is not above it and not among `peers` was removed, for good.
   PeerId last_peer = {};
+  std::uint64_t merges = 0;  // How many regions it has absorbed,
+  RegionId absorbed = {};    // and which was the last.
+  Rare<Freeze> frozen = {};
 
   bool Contains(std::string_view key) const {
     return key >= start_key && (end_key.empty() || key < end_key);
@@ -65,7 +79,10 @@ struct Region {
   // See last_peer; never zero for a region with peers.
   PeerId LastPeer() const;
   // Whether `peer` was one and will never be one again.
-  bool HasRemoved(PeerId peer) const { return peer <= LastPeer() && FindPeer(peer) == nullptr; }
+  bool HasRemoved(PeerId peer) const {
+    return IsAbsorbed() || (peer <= LastPeer() && FindPeer(peer) == nullptr);
+  }
+  bool IsAbsorbed() const { return frozen && frozen->is_absorbed; }
   // A replica that was created by a message and waits for its first snapshot knows no peers.
   bool IsWaiting() const { return peers.empty(); }
 

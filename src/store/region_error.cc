@@ -54,6 +54,9 @@ struct Describe {
   std::string operator()(const FlashbackNotPrepared& e) const {
     return "region " + ToString(e.region) + " is not prepared for this flashback";
   }
+  std::string operator()(const Merging& e) const {
+    return "region " + ToString(e.region) + " is being merged; try again";
+  }
   std::string operator()(const Undetermined& e) const {
     return "the result is undetermined: " + e.reason;
   }

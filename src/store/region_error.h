@@ -66,6 +66,9 @@ struct FlashbackInProgress {
 struct FlashbackNotPrepared {  // Of that flashback. Prepare the region first.
   RegionId region = {};
 };
+struct Merging {  // The region stands still for a moment: nothing was executed.
+  RegionId region = {};
+};
 struct Undetermined {  // The request may or may not take effect.
   std::string reason = {};
 };
@@ -73,7 +76,7 @@ struct Undetermined {  // The request may or may not take effect.
 using RegionError =
     std::variant<NotLeader, RegionNotFound, EpochNotMatch, KeyNotInRegion, StoreNotMatch,
                  MismatchPeerId, ServerIsBusy, StaleCommand, RaftEntryTooLarge, AnswerTooLarge,
-                 DiskFull, FlashbackInProgress, FlashbackNotPrepared, Undetermined>;
+                 DiskFull, FlashbackInProgress, FlashbackNotPrepared, Undetermined, Merging>;
 
 // A request has waited for longer than it may: nothing of it was executed. The reason is the one by
 // which clients know it, and that tells them not to wait before they ask again.

@@ -12,11 +12,11 @@ RegionMap::Spans::const_iterator RegionMap::FirstFrom(std::string_view key) cons
   return before->second.end.empty() || before->second.end > key ? before : span;
 }
 
-bool RegionMap::IsFree(const Region& region) const {
+bool RegionMap::IsFree(const Region& region, RegionId but_for) const {
   if (region.id < kFirstUserRegion) return true;
   for (auto span = FirstFrom(region.start_key); span != by_start_.end(); ++span) {
     if (!region.end_key.empty() && span->first >= region.end_key) return true;
-    if (span->second.region != region.id) return false;
+    if (span->second.region != region.id && span->second.region != but_for) return false;
   }
   return true;
 }
@@ -24,7 +24,7 @@ bool RegionMap::IsFree(const Region& region) const {
 bool RegionMap::Claim(const Region& region) {
   if (region.id < kFirstUserRegion) return true;
   if (!IsFree(region)) return false;
-  Release(region.id);
+  Erase(region.id);
   by_start_[region.start_key] = {.end = region.end_key, .region = region.id};
   starts_[region.id] = region.start_key;
   if (borders_ != nullptr) borders_->Add(region.start_key, region.end_key);
@@ -42,6 +42,11 @@ bool RegionMap::Widen(Region region) {
 }
 
 void RegionMap::Release(RegionId region) {
+  Erase(region);
+  if (auto heir = heirs_.extract(region)) Widen(std::move(heir.mapped()));
+}
+
+void RegionMap::Erase(RegionId region) {
   const auto start = starts_.find(region);
   if (start == starts_.end()) return;
   by_start_.erase(start->second);

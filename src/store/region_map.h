@@ -24,13 +24,15 @@ class RegionMap {
       : borders_(std::move(borders)) {}
 
   // Whether no other region has any of the region's keys.
-  bool IsFree(const Region& region) const;
+  bool IsFree(const Region& region, RegionId but_for = {}) const;
   // From now on the region has these keys, and no others. False, with nothing changed, where
   // another has some of them.
   bool Claim(const Region& region);
   // The same, and it keeps those that it had.
   bool Widen(Region region);
   void Release(RegionId region);
+  // When `region` is released, `heir` is widened before anybody else can claim the keys.
+  void Bequeath(RegionId region, const Region& heir) { heirs_[region] = heir; }
 
   // Those that have a key from `first` to `last`.
   std::vector<RegionId> Between(std::string_view first, std::string_view last) const;
@@ -44,12 +46,14 @@ class RegionMap {
   };
   using Spans = std::map<std::string, Span, std::less<>>;
 
+  void Erase(RegionId region);
   // The first that ends behind `key`.
   Spans::const_iterator FirstFrom(std::string_view key) const;
 
   std::shared_ptr<RegionBorders> borders_;
   Spans by_start_;
   std::map<RegionId, std::string> starts_;
+  std::map<RegionId, Region> heirs_;
 };
 
 }  // namespace rutile::store

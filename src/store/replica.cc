@@ -50,6 +50,12 @@ raft::HardState HardStateOf(const wal::RegionLog& log) {
   return state.value();
 }
 
+RegionError TooMuchWaits(RegionId region) {
+  return ServerIsBusy{
+      .reason = "too many bytes wait to be committed or applied in region " + ToString(region),
+      .backoff = kBusyBackoff};
+}
+
 raft::Options RaftOptions(const ReplicaOptions& options, PeerId self, raft::Observer* observer) {
   return {.id = self,
           .election_ticks = options.election_ticks,
@@ -110,7 +116,7 @@ Replica::Replica(const ReplicaOptions& options, const Parts& parts, Host& host, 
       committed_(raft_.tail().committed().value()),
       impaired_(raft_.hard_state().impaired_until.has_value()),
       gate_(GateState{.region = region_, .self = self}),
-      apply_({.region = *region_,
+      apply_({.region = region_id_,
               .self = self,
               .max_batch_bytes = options.max_apply_batch_bytes,
               .clock = &parts.clock,
@@ -118,8 +124,8 @@ Replica::Replica(const ReplicaOptions& options, const Parts& parts, Host& host, 
               .watcher = parts.data_watcher,
               .background = &parts.background,
               .group = &parts.apply_group},
-             parts.engine, parts.files, parts.apply_executor, std::move(machine), recovered.applied,
-             ApplyCallbacks()) {
+             *region_, parts.engine, parts.files, parts.apply_executor, std::move(machine),
+             recovered.applied, ApplyCallbacks()) {
   if (recovered.install_pending) installing_ = recovered.log.base;
   split_.replay_to = recovered.replay_to;
   may_hasten_from_ = parts.clock.Now() + options.vote_refusal;
@@ -144,30 +150,36 @@ std::shared_ptr<Replica> Replica::Create(const ReplicaOptions& options, const Pa
 Replica::~Replica() = default;
 
 ApplyQueue::Callbacks Replica::ApplyCallbacks() {
-  return {.on_applied =
-              [this](Index index) {
-                bool post = false;
-                {
-                  MutexLock lock(mutex_);
-                  post = !applied_.has_value();
-                  applied_ = index;
-                }
-                if (!post) return;
-                if (RUTILE_BUGGIFY("buggify store: it takes long to hear of what is applied")) {
-                  return parts_.executor.PostAfter(kBuggifyDelay,
-                                                   WhileAlive([this] { FlushApplied(); }));
-                }
-                parts_.executor.Post(WhileAlive([this] { FlushApplied(); }));
-              },
-          .on_region =
-              [this](const Region& changed, std::vector<Region> parts) {
-                MutexLock lock(mutex_);
-                new_region_ = std::make_shared<const Region>(changed);
-                std::ranges::move(parts, std::back_inserter(new_parts_));
-              },
-          .on_failure = [this](const Status& status) { host_.OnFailure(status); },
-          .on_damage = [this](const Status& status,
-                              bool is_stuck) { OnApplyDamage(status, is_stuck); }};
+  return {
+      .on_applied =
+          [this](Index index) {
+            bool post = false;
+            {
+              MutexLock lock(mutex_);
+              post = !applied_.has_value();
+              applied_ = index;
+            }
+            if (!post) return;
+            if (RUTILE_BUGGIFY("buggify store: it takes long to hear of what is applied")) {
+              return parts_.executor.PostAfter(kBuggifyDelay,
+                                               WhileAlive([this] { FlushApplied(); }));
+            }
+            parts_.executor.Post(WhileAlive([this] { FlushApplied(); }));
+          },
+      .on_region =
+          [this](const Region& changed, std::vector<Region> parts) {
+            MutexLock lock(mutex_);
+            new_region_ = std::make_shared<const Region>(changed);
+            std::ranges::move(parts, std::back_inserter(new_parts_));
+          },
+      .on_failure = [this](const Status& status) { host_.OnFailure(status); },
+      .on_damage = [this](const Status& status, bool is_stuck) { OnApplyDamage(status, is_stuck); },
+      .make_room =
+          [this](Growth growth) {
+            parts_.executor.Post(
+                WhileAlive([this, growth = std::move(growth)] { MakeRoom(growth); }));
+          },
+      .on_absorbed = [this](const Region& source) { host_.OnAbsorbed(source); }};
 }
 
 bool Replica::Tick() {
@@ -180,6 +192,8 @@ bool Replica::Tick() {
   const Instant now = parts_.clock.Now();  // After all that tells the core a time.
   HeedPledge(now);
   HeedBacking(now);
+  // No member may sleep through the end of a merge.
+  if (region_->frozen) Handle(raft_.Beat(now));
   Handle(raft_.Tick(now));
   Unpark();
   AskIfSilent();
@@ -331,6 +345,7 @@ NotLeader Replica::NotLeaderIn(const Region& region, PeerId leader) const {
 std::optional<RegionError> Replica::Refusal(const std::optional<RegionEpoch>& epoch,
                                             PeerId peer) const {
   if (retired_ || region_->IsWaiting()) return RegionNotFound{region_id_};
+  if (region_->frozen) return Merging{region_id_};
   if (peer != PeerId() && peer != self_) return MismatchPeerId{.requested = peer, .actual = self_};
   if (epoch && *epoch != region_->epoch) {
     return EpochNotMatch{host_.PartsSince(*epoch, *region_)};
@@ -347,8 +362,13 @@ void Replica::FlushWrites() {
   }
   std::vector<Bytes> payloads;
   std::vector<Proposal> accepted;
+  bool merges = false;
   for (WriteRequest& request : requests) {
     std::optional<RegionError> error = Refusal(request.epoch, request.peer);
+    if (IsMerge(region_id_, request.payload)) {
+      if (error && std::holds_alternative<Merging>(*error)) error.reset();
+      merges = true;
+    }
     if (!error && !raft_.is_leader()) {
       if (MayPark()) {
         RUTILE_SOMETIMES(true, "store: a write waits for a leader to be known");
@@ -382,6 +402,7 @@ void Replica::FlushWrites() {
   const Instant now = parts_.clock.Now();
   auto [outcome, effects] = raft_.Propose(now, std::move(payloads));
   if (const auto* proposed = std::get_if<raft::Proposed>(&outcome)) {
+    if (merges) merge_at_ = raft_.tail().last();
     LogId id = proposed->id;
     for (Proposal& proposal : accepted) {
       proposal.id = id;
@@ -392,16 +413,8 @@ void Replica::FlushWrites() {
   } else {
     const bool busy = std::get<raft::ProposeError>(outcome) == raft::ProposeError::kBusy;
     RUTILE_SOMETIMES(!busy, "store: a write comes during a transfer of leadership");
-    for (Proposal& proposal : accepted) {
-      if (busy) {
-        proposal.done(RegionError(ServerIsBusy{
-            .reason =
-                "too many bytes wait to be committed or applied in region " + ToString(region_id_),
-            .backoff = kBusyBackoff}));
-      } else {
-        proposal.done(RegionError(NotLeaderError()));
-      }
-    }
+    const RegionError error = busy ? TooMuchWaits(region_id_) : RegionError(NotLeaderError());
+    for (Proposal& proposal : accepted) proposal.done(error);
   }
   Handle(std::move(effects));
 }
@@ -475,6 +488,8 @@ void Replica::FlushApplied() {
     TellLiveness();
     TellRegion();
     host_.OnStateChanged(*this);
+    // Clients wait until the followers have applied a step of a merge, too.
+    if (merge_at_.term == raft_.term()) Handle(raft_.Beat(parts_.clock.Now()));
   }
   ServeReads();
   if (split_.retires || (changed && region_->HasRemoved(self_))) BeginRetirement();
@@ -529,11 +544,13 @@ void Replica::PublishGate() {
                   .lease_until = {},
                   .generation = Generation(),
                   .whole = !installing_ && !retired_,
-                  .is_retired = retired_};
+                  .is_retired = retired_,
+                  .applied = raft_.tail().applied()};
   const raft::LogTail& tail = raft_.tail();
   // The state machine has what earlier leaders acknowledged once it has applied something of this
   // leader's term (Raft 6.4).
-  if (state.is_leader && !IsSplitting() && tail.TermAt(tail.applied()) == state.term) {
+  if (state.is_leader && !IsSplitting() && !region_->frozen &&
+      tail.TermAt(tail.applied()) == state.term) {
     state.lease_until = raft_.LeaseUntil();
   }
   // What is committed becomes known to followers, and through them to their readers, before it is

@@ -67,7 +67,10 @@ class Replica final : public Ticker::Client, public std::enable_shared_from_this
   void ChangeMembers(ChangeRequest request);
   void Split(SplitRequest request);
   // Its region is new, and where it was a part of another, that one is led from this store.
-  void LeadAtOnce();
+  // `only_in_turn`: of many parts, each store leads its share instead.
+  void LeadAtOnce(bool only_in_turn = false);
+  // Stops and leaves its data to the target of `freeze`. Asked until it says that it has.
+  Room Yield(const Freeze& freeze);
   // `region` was applied somewhere. Retires if this peer was removed.
   void OnNews(Region region);
   // The group goes on without this peer, for good: answers whoever waits for it, and takes no
@@ -159,13 +162,16 @@ class Replica final : public Ticker::Client, public std::enable_shared_from_this
   void KeepParts(StoreId from, raft::Message message);  // Takes it in when that is not so.
   void LeadParts();
 
+  // --- replica_merge.cc
+  bool MayBeFrozen() const;  // By an entry of this leader's log that is not applied yet.
+  void MakeRoom(Growth growth);
+
   // --- replica_rebuild.cc
   void OnApplyDamage(const Status& status, bool is_stuck);  // On the apply executor.
   void HeedDamage(bool is_damaged);
   bool MayStartOver() const;
   void AskForRebuild();
-  // What it has promised, for a log that is empty.
-  raft::HardState StateWithoutLog() const;
+  raft::HardState StateWithoutLog() const;  // What it has promised, for an empty log.
 
   // --- replica_memory.cc
   void EvictNow(const Eviction& eviction);
@@ -178,8 +184,7 @@ class Replica final : public Ticker::Client, public std::enable_shared_from_this
   Index KeepForSnapshots(Index target);
   // Why the log cannot be kept from there on; empty if it can.
   std::string LackOfLog(Index kept_from) const;
-  // Removes the file of a snapshot that has come, if it is not to be installed.
-  void DropUnused(LogId snapshot);
+  void DropUnused(LogId snapshot);  // Its file, if it is not to be installed.
 
   // What has been admitted takes its place in the queue.
   void Enqueue(WriteRequest request);
@@ -226,8 +231,8 @@ class Replica final : public Ticker::Client, public std::enable_shared_from_this
   Instant heard_leader_ = {};  // Or asked whether there is one.
   bool retired_ = false;
   Rebuild rebuild_;
-  std::optional<Region> applied_region_;  // Once apply has stopped.
-  Region last_news_ = {};                 // The newest that this peer was told, if any.
+  Rare<Region> applied_region_;  // Once apply has stopped.
+  Rare<Region> last_news_;       // The newest that this peer was told, if any.
   bool told_retired_ = false;
   bool is_removed_ = false;  // For sure, whatever last_news_ says.
   SeededRandom random_;
@@ -256,6 +261,8 @@ class Replica final : public Ticker::Client, public std::enable_shared_from_this
   std::uint64_t installs_ = 0;       // Ordered since the replica was opened.
   std::optional<LogId> installing_;  // The newest, until its data are in the engine.
   LastSplit split_ = {};
+  LogId merge_at_ = {};  // The last step of a merge that it has proposed is there, or before.
+  bool yields_ = false;
   // In this term this leader has let followers serve reads, which may show what it knows as
   // committed and has not applied yet.
   Term followers_read_ = {};
@@ -266,6 +273,7 @@ class Replica final : public Ticker::Client, public std::enable_shared_from_this
   std::atomic<std::uint64_t> committed_;
   std::atomic<bool> poisoned_ = false;
   std::atomic<bool> impaired_;  // See raft::HardState.
+  std::atomic<Room> yielded_ = Room::kNotYet;
   ReadGate gate_;
   std::atomic<std::uint64_t> requests_ = 0;
   ApplyQueue apply_;

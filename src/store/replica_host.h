@@ -7,6 +7,7 @@
 #include "base/ids.h"
 #include "base/status.h"
 #include "raft/types.h"
+#include "store/merge.h"
 #include "store/peer_message.h"
 #include "store/region.h"
 
@@ -35,6 +36,11 @@ class ReplicaHost {
   virtual std::vector<Region> PartsSince(const RegionEpoch& known, const Region& region) const = 0;
   // Of earlier splits: whoever leads what was left leads these, too, where nobody does yet.
   virtual void LeadParts(const std::vector<RegionId>& parts) = 0;
+  // Asked until it is made: the source has stopped or is gone, and its keys are the target's.
+  virtual Room MakeRoom(const Growth& growth) = 0;
+  virtual void OnAbsorbed(const Region& source) = 0;  // See ApplyQueue::Callbacks. Any thread.
+  // Whether the target's replica here may still come to absorb the source by its log.
+  virtual bool AwaitsSource(const Freeze& freeze) const = 0;
   // What the store's ReadAdmission says; on the replica's executor. Empty: nobody is there to.
   virtual std::string AdmitRead(RegionId region, std::string_view question) = 0;
   // The replica takes no further part in its region.

@@ -46,6 +46,10 @@ void Replica::Change(ChangeRequest request) {
   if (!raft_.is_leader()) return request.done(RegionError(NotLeaderError()));
   Result<raft::ConfigurationChange> change = PlanChange(*region_, request.steps, ViewOf(raft_));
   if (!change.ok()) return request.done(change.status());
+  if (MayBeFrozen()) {
+    return request.done(Status(Code::kUnavailable,
+                               "region " + ToString(region_id_) + " has entries to apply first"));
+  }
   auto [proposed, effects] = raft_.ProposeChange(parts_.clock.Now(), change.value());
   if (!proposed.ok()) {
     RUTILE_SOMETIMES(proposed.status().code() == Code::kUnavailable,
@@ -119,8 +123,12 @@ void Replica::OnNews(Region region) {
 }
 
 void Replica::TakeNews(const Region& region) {
-  if (region.epoch.conf_version > last_news_.epoch.conf_version) last_news_ = region;
+  if (!last_news_ || region.epoch.conf_version > last_news_->epoch.conf_version) {
+    last_news_ = region;
+  }
   if (retired_) return;
+  if (region.IsAbsorbed() && region_->frozen && host_.AwaitsSource(*region_->frozen)) return;
+  RUTILE_SOMETIMES(region.IsAbsorbed(), "store: a source that was left behind goes");
   // Its addition may have been proposed and never committed, or be about to. It has nothing, and
   // nobody counts its votes (PlanChange): whoever wants it sends again, and it is made again.
   const bool has_nothing =
@@ -220,9 +228,12 @@ void Replica::MaybeRetired() {
   told_retired_ = true;
   TakeRegion();
   TellRegion();
+  if (yields_) yielded_.store(rebuild_.cannot_apply ? Room::kSourceLost : Room::kMade);
+  if (yields_ && !rebuild_.cannot_apply) return;
   if (rebuild_.starts_over) return host_.OnStartsOver(*applied_region_, self_, StateWithoutLog());
-  const bool told = last_news_.epoch.conf_version > applied_region_->epoch.conf_version;
-  host_.OnRetired(self_, *applied_region_, told ? last_news_ : *applied_region_, is_removed_);
+  const bool told =
+      last_news_ && last_news_->epoch.conf_version > applied_region_->epoch.conf_version;
+  host_.OnRetired(self_, *applied_region_, told ? *last_news_ : *applied_region_, is_removed_);
 }
 
 }  // namespace rutile::store

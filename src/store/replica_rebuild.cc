@@ -55,6 +55,7 @@ void Replica::HeedDamage(bool is_damaged) {
 // there.
 bool Replica::MayStartOver() const {
   if (MustReplay()) return false;
+  if (region_->frozen && !rebuild_.cannot_apply) return false;  // Its target may count on the data.
   return rebuild_.is_damaged && !retired_ && !raft_.is_leader() &&
          (!installing_ || rebuild_.cannot_apply);
 }

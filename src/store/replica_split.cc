@@ -160,8 +160,9 @@ void Replica::LeadParts() {
 }
 
 // Nobody has been promised anything by it.
-void Replica::LeadAtOnce() {
-  parts_.executor.Post(WhileAlive([this] {
+void Replica::LeadAtOnce(bool only_in_turn) {
+  parts_.executor.Post(WhileAlive([this, only_in_turn] {
+    if (only_in_turn && !IsSuccessor()) return;
     const bool is_new = raft_.tail().last() == kFirstOfGroup && raft_.leader().IsZero() &&
                         raft_.hard_state().vote.IsZero();
     if (is_new && !retired_) Handle(raft_.Campaign(parts_.clock.Now()));

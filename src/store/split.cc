@@ -63,6 +63,8 @@ std::vector<Region> PartsOf(const Region& region, const SplitCommand& split) {
     born.id = part.region;
     born.end_key = part.end_key;
     born.last_peer = {};
+    born.merges = 0;
+    born.absorbed = {};
     for (std::size_t i = 0; i < part.peers.size(); ++i) born.peers[i].id = part.peers[i];
     left.start_key = part.end_key;
   }

@@ -27,6 +27,9 @@ namespace rutile::store {
 // it must get a snapshot, with the descriptor.
 inline constexpr LogId kFirstOfGroup{Term(1), Index(1)};
 
+// From so many new parts on, all members lead some from the start, and placement scatters them.
+inline constexpr std::size_t kManyParts = 16;
+
 // The payload of the entry; docs/formats/command.md.
 struct SplitCommand {
   struct Part {

@@ -66,6 +66,10 @@ class StateMachine {
                                                    ApplyBatch& /*batch*/) {
     return std::optional<RegionError>();
   }
+  // Why the region can be neither frozen nor absorb another now, if there is a reason.
+  virtual std::optional<RegionError> ObstacleToMerge() const { return std::nullopt; }
+  // Takes over what `source` has outside of its ranges of keys. Load() follows.
+  virtual Status Absorb(const Region& /*source*/, ApplyBatch& /*batch*/) { return {}; }
 };
 
 }  // namespace rutile::store

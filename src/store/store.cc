@@ -158,6 +158,7 @@ void Store::Write(const RequestHeader& header, Command command, WriteDone done,
     return done(RegionError(DiskFull{.store = options_.id, .reason = disk_.reason()}));
   }
   std::string payload = EncodeCommand(command);
+  if (gate && gate->is_leader && samples_.IsDue()) samples_.AddWrite(header.region, command);
   if (disk_.Spend(payload.size())) {
     parts_.executors.background->Post([this] { ObserveDisk(); });
   }
@@ -191,12 +192,11 @@ std::optional<GateState> Store::Gate(RegionId region) const {
   return replica->gate();
 }
 
-std::uint64_t Store::CountRequest(Replica& replica) {
+void Store::CountRequest(Replica& replica) {
   if (replica.requests().fetch_add(1, std::memory_order_relaxed) == 0) {
     MutexLock lock(mutex_);
     asked_.push_back(replica.region_id());
   }
-  return requests_.fetch_add(1, std::memory_order_relaxed);
 }
 
 std::map<RegionId, std::uint64_t> Store::TakeRequests() {
@@ -222,6 +222,36 @@ std::vector<GateState> Store::Gates(RegionId after, std::size_t most) const {
     if (next == replicas_.end()) break;
   }
   return gates;
+}
+
+void Store::NoteLeader(const Replica& replica) {
+  const bool leads = replica.gate().is_leader && replica.region_id() >= kFirstUserRegion;
+  MutexLock lock(mutex_);
+  if (leads) {
+    led_.insert(replica.region_id());
+  } else {
+    led_.erase(replica.region_id());
+  }
+}
+
+std::vector<GateState> Store::LedGates() const {
+  std::vector<RegionId> led;
+  {
+    MutexLock lock(mutex_);
+    led.assign(led_.begin(), led_.end());
+  }
+  std::vector<GateState> gates;
+  gates.reserve(led.size());
+  for (const RegionId region : led) {
+    std::optional<GateState> gate = Gate(region);
+    if (gate && gate->is_leader) gates.push_back(*std::move(gate));
+  }
+  return gates;
+}
+
+std::size_t Store::CountLed() const {
+  MutexLock lock(mutex_);
+  return led_.size();
 }
 
 std::size_t Store::CountReplicas() const {
@@ -423,12 +453,14 @@ void Store::ReceivePledgeQuery(StoreId from, PledgeQuery query) {
 
 void Store::OnStateChanged(const Replica& replica) {
   changes_.fetch_add(1, std::memory_order_relaxed);
+  NoteLeader(replica);
   GreetPeersOf(replica.region());
   if (observer_.on_region_changed) observer_.on_region_changed(replica);
   for (const auto& watcher : watchers()) watcher->OnRegionChanged(replica.region().id);
 }
 
 void Store::OnReplicaStopped(const Replica& replica) {
+  NoteLeader(replica);
   for (const auto& watcher : watchers()) watcher->OnRegionChanged(replica.region().id);
 }
 

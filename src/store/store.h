@@ -5,49 +5,30 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <variant>
 #include <vector>
 
-#include "base/ids.h"
-#include "base/log.h"
 #include "base/mutex.h"
-#include "base/random.h"
-#include "base/status.h"
-#include "base/task.h"
-#include "engine/kv_engine.h"
-#include "env/env.h"
-#include "store/command.h"
-#include "store/data_watcher.h"
-#include "store/disk_guard.h"
 #include "store/given_up_data.h"
-#include "store/log_memory.h"
-#include "store/log_metrics.h"
+#include "store/load_samples.h"
 #include "store/log_repair.h"
 #include "store/long_reads.h"
-#include "store/member_change.h"
 #include "store/newcomer.h"
-#include "store/node_beat.h"
-#include "store/options.h"
-#include "store/peer_message.h"
-#include "store/priority.h"
 #include "store/read_admission.h"
 #include "store/read_view.h"
-#include "store/region.h"
-#include "store/region_error.h"
 #include "store/region_map.h"
 #include "store/replica.h"
 #include "store/request_header.h"
 #include "store/snapshot_receiver.h"
 #include "store/snapshot_sender.h"
-#include "store/state_machine.h"
 #include "store/store_observer.h"
 #include "store/store_parts.h"
 #include "store/store_watcher.h"
 #include "store/tombstone.h"
 #include "wal/log_streams.h"
-#include "wal/wal.h"
 
 namespace rutile::store {
 
@@ -116,11 +97,17 @@ class Store final : private Replica::Host {
   std::optional<GateState> Gate(RegionId region) const;
   // In the order of ids. To go through a hundred thousand takes a fiftieth of a second.
   std::vector<GateState> Gates(RegionId after = {}, std::size_t most = SIZE_MAX) const;
-  std::size_t CountReplicas() const;  // Of regions of keys.
+  std::vector<GateState> LedGates() const;
+  std::size_t CountLed() const;
+  std::size_t CountReplicas() const;  // These three are of regions of keys.
   // How often a leader, a term or a descriptor has changed.
   std::uint64_t changes() const { return changes_.load(std::memory_order_relaxed); }
   // Reads and writes since the last call, of the regions that had any.
   std::map<RegionId, std::uint64_t> TakeRequests();
+  LoadSamples& samples() { return samples_; }
+  // By its replica or its tombstone; without peers if there is neither.
+  Region WhatIsKnown(RegionId region) const;
+  void TakeNews(Region region);  // That was applied somewhere: its replica here may have to go.
   void TransferLeadership(RegionId region, PeerId to);
   // The replica here leads from now on, alone: for a region whose majority is lost for good (see
   // raft::Raft::TakeOver). `done` gets kFailedPrecondition where the region has a leader.
@@ -236,8 +223,9 @@ class Store final : private Replica::Host {
   void OnLiveness(StoreId store, bool live);
   void RouseReplicas() REQUIRES(mutex_);
   void ReceivePledgeQuery(StoreId from, PledgeQuery query);
+  void NoteLeader(const Replica& replica);
   void GreetPeersOf(const Region& region);
-  std::uint64_t CountRequest(Replica& replica);  // Returns how many came before.
+  void CountRequest(Replica& replica);
   void Maintain();
   void ObserveDisk();  // Once.
   void WatchDisk();
@@ -254,6 +242,9 @@ class Store final : private Replica::Host {
   void OnStateChanged(const Replica& replica) override;
   void OnReplicaStopped(const Replica& replica) override;
   void OnRegionApplied(const Region& region, const std::vector<Region>& parts, bool leads) override;
+  Room MakeRoom(const Growth& growth) override;
+  void OnAbsorbed(const Region& source) override;
+  bool AwaitsSource(const Freeze& freeze) const override;
   void LeadParts(const std::vector<RegionId>& parts) override;
   std::vector<Region> PartsSince(const RegionEpoch& known, const Region& region) const override;
   std::string AdmitRead(RegionId region, std::string_view question) override;
@@ -278,7 +269,7 @@ class Store final : private Replica::Host {
   GivenUpData given_up_;
   bool awaits_others_ = false;
   std::atomic<std::uint64_t> changes_ = 0;
-  std::atomic<std::uint64_t> requests_ = 0;
+  LoadSamples samples_;
 
   mutable Mutex mutex_;
   // One replica of a region at a time. A retired one stays until nothing of it is left on disk, and
@@ -286,6 +277,7 @@ class Store final : private Replica::Host {
   // here. By its region's id it is on the same executors.
   std::map<RegionId, std::shared_ptr<Replica>> replicas_ GUARDED_BY(mutex_);
   std::vector<RegionId> asked_ GUARDED_BY(mutex_);  // See TakeRequests().
+  std::set<RegionId> led_ GUARDED_BY(mutex_);
   RegionMap region_map_ GUARDED_BY(mutex_);
   std::map<RegionId, Newcomer> newcomers_ GUARDED_BY(mutex_);  // Without a replica.
   std::map<RegionId, Tombstone> tombstones_ GUARDED_BY(mutex_);

@@ -47,7 +47,7 @@ void Store::ReceiveStray(StoreId from, Replica* replica, RaftEnvelope envelope) 
   replica->Retire();
 }
 
-void Store::TellWhatIsKnown(StoreId to, RegionId region, PeerId peer) {
+Region Store::WhatIsKnown(RegionId region) const {
   Region known;
   if (const std::optional<GateState> gate = Gate(region)) known = *gate->region;
   if (known.IsWaiting()) {
@@ -55,6 +55,15 @@ void Store::TellWhatIsKnown(StoreId to, RegionId region, PeerId peer) {
     const auto tombstone = tombstones_.find(region);
     if (tombstone != tombstones_.end()) known = tombstone->second.last;
   }
+  return known;
+}
+
+void Store::TakeNews(Region region) {
+  if (const auto replica = Find(region.id)) replica->OnNews(std::move(region));
+}
+
+void Store::TellWhatIsKnown(StoreId to, RegionId region, PeerId peer) {
+  const Region known = WhatIsKnown(region);
   if (!known.IsWaiting()) SendNews(to, peer, known);
 }
 

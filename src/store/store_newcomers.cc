@@ -174,7 +174,9 @@ bool Store::ClaimSnapshot(const SnapshotPart& part) {
   const auto found = replicas_.find(part.region);
   if (found == replicas_.end()) return false;
   // What it has stays its own until the snapshot has taken its place.
-  if (!found->second->gate().region->IsWaiting()) return region_map_.IsFree(brought.value());
+  if (!found->second->gate().region->IsWaiting()) {
+    return region_map_.IsFree(brought.value(), /*but_for=*/brought.value().absorbed);
+  }
   // An earlier one may still be on its way into the engine.
   return region_map_.Widen(brought.value());
 }

@@ -13,15 +13,20 @@ constexpr ReadTurn::Limits kShortTurn = {.records = 1, .bytes = 1};
 // Clients that do not say how long they wait have given up by then. A read keeps its snapshot, and
 // with it what would be removed.
 constexpr Duration kLongestRead = Seconds(600);
-// A prime, so that clients who read and write by turns do not hide their reads.
-constexpr std::uint64_t kTimeOneReadIn = 17;
 
-Reader Timed(Reader reader, const Clock& clock, Histogram& times) {
-  return [reader = std::move(reader), &clock, &times, begin = clock.Now()](
-             const ReadView* view, const RegionError* error) mutable {
-    reader(view, error);
-    if (view != nullptr && !view->turn->goes_on()) times.Observe(clock.Now() - begin);
-  };
+// Times the read, and adds each of its turns to `samples`.
+Reader Sampled(Reader reader, const Clock& clock, Histogram& times, LoadSamples& samples) {
+  return
+      [reader = std::move(reader), &clock, &times, &samples, begin = clock.Now(),
+       key = std::optional<std::string>()](const ReadView* view, const RegionError* error) mutable {
+        if (view == nullptr) return reader(view, error);
+        view->turn->WantKey(&key);
+        const Instant turn_begin = clock.Now();
+        reader(view, error);
+        const Instant end = clock.Now();
+        if (key) samples.AddRead(view->region.id, *key, view->turn->bytes(), end - turn_begin);
+        if (!view->turn->goes_on()) times.Observe(end - begin);
+      };
 }
 
 }  // namespace
@@ -38,6 +43,7 @@ struct Store::ConfirmedRead {
 std::optional<RegionError> Store::Mismatch(const RequestHeader& header,
                                            const GateState& gate) const {
   if (gate.region->IsWaiting()) return RegionNotFound{header.region};
+  if (gate.region->frozen) return Merging{header.region};
   if (header.peer != PeerId() && header.peer != gate.self) {
     return MismatchPeerId{.requested = header.peer, .actual = gate.self};
   }
@@ -55,8 +61,9 @@ void Store::Read(const RequestHeader& header, Reader reader, std::string questio
   const std::shared_ptr<Replica> replica =
       header.region < kFirstUserRegion ? nullptr : Find(header.region);
   if (replica == nullptr) return refuse(RegionNotFound{header.region});
-  if (CountRequest(*replica) % kTimeOneReadIn == 0) {
-    reader = Timed(std::move(reader), parts_.clock, log_metrics_.read_time);
+  CountRequest(*replica);
+  if (samples_.IsDue()) {
+    reader = Sampled(std::move(reader), parts_.clock, log_metrics_.read_time, samples_);
   }
   // This order matters: see ReadGate.
   const Term ready = replica->ready_term();

@@ -289,6 +289,10 @@ Status Store::Recovery::Run() {
   RUTILE_RETURN_IF_ERROR(RemoveLeftoverData());
   MutexLock lock(store_.mutex_);
   for (const auto& [id, region] : regions_) RUTILE_RETURN_IF_ERROR(OpenRegion(region));
+  // A snapshot may bring the keys of a source that is gone by now.
+  for (const auto& [id, replica] : store_.replicas_) {
+    if (replica->is_installing()) store_.region_map_.Widen(replica->region());
+  }
   for (const auto& [id, log] : logs_) {
     if (!regions_.contains(id)) RUTILE_RETURN_IF_ERROR(OpenWithoutData(id, log));
   }

@@ -97,7 +97,8 @@ void Store::OnRegionApplied(const Region& region, const std::vector<Region>& par
     if (one.newcomer.message) {
       one.replica->OnMessage(one.newcomer.from, *std::move(one.newcomer.message));
     }
-    if (leads) one.replica->LeadAtOnce();
+    const bool scatters = parts.size() >= kManyParts && options_.replica.quiet_groups;
+    if (leads || scatters) one.replica->LeadAtOnce(/*only_in_turn=*/scatters);
   }
 }
 

@@ -1,9 +1,17 @@
 """Regions as people see them who have many."""
 import json
+import subprocess
 
-from harness import ClusterTest, run, wait_until
+import harness
+import wire
+from harness import ClusterTest, endpoints, run, wait_until
 
 MANY = 25
+
+
+def split_at(address, keys):
+    request = wire.message(*[(2, key.encode()) for key in keys])
+    wait_until('a split', lambda: wire.fields(wire.call(address, '/pdpb.PD/SplitRegions', request)).get(2) == [100])
 
 
 class Regions(ClusterTest):
@@ -45,3 +53,39 @@ class Regions(ClusterTest):
         self.assert_ok(run('batch-put', '-', at=small.address, stdin=rows))
         wait_until('the region to be cut', lambda: len(small.status()['replicas']) > 4)
         self.assert_ok(run('scan', '--limit', '5000', at=small.address), rows)
+
+    def test_a_node_with_thousands_lists_only_what_is_asked_for(self):
+        split_at(self.at, [f'k{i:04}' for i in range(1200)])
+        wait_until('all to be led', lambda: run('status', at=self.at).returncode == 0)
+        self.assertIn('1202 regions', run('status', at=self.at).stdout)
+        self.assertEqual(run('status', '--key', 'k1100', at=self.at).stdout.count(' keys '), 1)
+        self.assertEqual(run('status', '--all', at=self.at).stdout.count(' keys '), 1201)
+
+    def test_small_regions_merge_and_keep_their_keys(self):
+        nodes = [node.start() for node in self.cluster('--merge-after-seconds', '1')]
+        for node in nodes:
+            node.await_listening()
+        at = endpoints(nodes)
+        rows = ''.join(f'row{i:02}\t{i}\n' for i in range(40))
+        self.assert_ok(run('batch-put', '-', at=at, stdin=rows))
+        split_at(nodes[0].address, [f'row{i:02}' for i in range(5, 40, 5)])
+
+        def is_one():
+            self.assert_ok(run('scan', at=at), rows)
+            return all(len(node.status()['replicas']) == 2 for node in nodes)
+        wait_until('one region', is_one)
+        for node in nodes:
+            node.kill()
+        for node in nodes:
+            node.start().await_listening()
+        wait_until('one region after a crash', is_one)
+
+    def test_a_hot_key_is_named(self):
+        self.assertIn('no range was busy', self.assert_ok(run('status', '--hot', at=self.at)).stdout)
+        load = subprocess.Popen([harness.binary, 'bench', '--endpoint', self.at, '--workload', 'mixed', '--keys', '1',
+                                 '--rate', '500', '--duration', '600'], stdout=subprocess.DEVNULL)
+        self.addCleanup(load.wait)
+        self.addCleanup(load.kill)
+        wait_until('a hot key', lambda: 'hot key' in run('status', '--hot', at=self.at).stdout)
+        key = '0' * 16
+        self.assertIn(f'hot key "{key}"', run('status', '--hot', at=self.at).stdout)

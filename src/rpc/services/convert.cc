@@ -72,6 +72,9 @@ struct ErrorWriter {
   void operator()(const store::FlashbackNotPrepared& e) const {
     out->mutable_flashbacknotprepared()->set_region_id(e.region.value());
   }
+  void operator()(const store::Merging& e) const {
+    out->mutable_proposal_in_merging_mode()->set_region_id(e.region.value());
+  }
   void operator()(const store::Undetermined& e) const {
     out->mutable_undetermined_result()->set_message(e.reason);
   }
