@@ -81,6 +81,8 @@ std::optional<RegionOrder> NextStep(const Route& route, const Move& move, const 
     if (order.leader != PeerId()) {
       order.steps.clear();
     } else if (order.steps.empty()) {
+      // The others have gone since this one was found to be spare: it needs a new plan.
+      *is_done = true;
       return std::nullopt;
     }  // Else the new one votes first, and leads then.
     return order;
