@@ -129,12 +129,14 @@ class Replica final : public Ticker::Client, public std::enable_shared_from_this
   void StopForGood();  // Takes no further part; MaybeRetired() says when that is so.
 
   // --- replica_sleep.cc
+  bool LetsOthersFirst() const override;
   void Rouse() override;
   void RouseForClient();
   bool GiveWay() override;
   bool NeedsTicks() const;
   void KeepTicking();
   bool IsSuccessor() const;
+  bool IsLeaderGone() const;
   void HastenElection();  // If the leader's store is dead, or no leader is known.
   void HeedLiveness();    // Tells the core if it may have changed.
   void TellLiveness();

@@ -25,6 +25,12 @@ void Replica::KeepTicking() {
   parts_.ticker.Add(shared_from_this());
 }
 
+// The successor's campaign wakes it. One of its own would only split the vote.
+bool Replica::LetsOthersFirst() const {
+  return !ticks_ && !raft_.is_leader() && !raft_.leader().IsZero() && IsLeaderGone() &&
+         !IsSuccessor();
+}
+
 void Replica::Rouse() {
   if (retired_) return;
   HeedLiveness();
@@ -58,11 +64,16 @@ bool Replica::IsSuccessor() const {
   return first != region_->peers.end() && first->id == self_;
 }
 
+// Or none is known.
+bool Replica::IsLeaderGone() const {
+  const std::optional<Peer> leader = addresses_.Find(raft_.leader());
+  return !leader || !parts_.beat.IsLive(leader->store);
+}
+
 void Replica::HastenElection() {
   const Instant now = parts_.clock.Now();
   if (!options_.quiet_groups || retired_ || raft_.is_leader() || now < may_hasten_from_) return;
-  const std::optional<Peer> leader = addresses_.Find(raft_.leader());
-  if (leader && parts_.beat.IsLive(leader->store)) return;
+  if (!IsLeaderGone()) return;
   may_hasten_from_ = now + options_.vote_refusal;
   HeedPledge(now);
   Handle(raft_.Hasten(now));

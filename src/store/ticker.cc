@@ -18,7 +18,8 @@ void Ticker::Add(std::shared_ptr<Client> client) {
 
 void Ticker::RouseAll(std::deque<std::weak_ptr<Client>> clients) {
   executor_.Post([this, clients = std::move(clients)]() mutable {
-    queue_ = std::move(clients);
+    queue_.clear();
+    for (std::weak_ptr<Client>& client : clients) queue_.push_back({.client = std::move(client)});
     Schedule();
   });
 }
@@ -39,7 +40,7 @@ void Ticker::Run() {
     if (!one.client->Tick()) continue;
     if (++one.ticks == options_.turn_ticks) {
       if (is_crowded && one.client->GiveWay()) {
-        queue_.push_back(one.client);
+        queue_.push_back({.client = one.client, .has_waited = true});
         continue;
       }
       one.ticks = 0;
@@ -55,8 +56,15 @@ void Ticker::Admit(std::size_t most) {
   const std::size_t first = awake_.size();
   for (std::size_t looks = most * kLooksForOneAdmitted;
        looks > 0 && !queue_.empty() && awake_.size() < first + most; --looks) {
-    if (const std::shared_ptr<Client> client = queue_.front().lock()) client->Rouse();
+    const std::shared_ptr<Client> client = queue_.front().client.lock();
+    const bool has_waited = queue_.front().has_waited;
     queue_.pop_front();
+    if (client == nullptr) continue;
+    if (!has_waited && client->LetsOthersFirst()) {
+      queue_.push_back({.client = client, .has_waited = true});
+    } else {
+      client->Rouse();
+    }
   }
   for (std::size_t i = first; i < awake_.size(); ++i) awake_[i].has_place = true;
 }

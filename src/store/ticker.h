@@ -24,6 +24,8 @@ class Ticker {
     virtual ~Client() = default;
     // False: it needs no more ticks, and calls Add() when it does.
     virtual bool Tick() = 0;
+    // True: another store is likely to do its work, so it goes to the back of the queue, once.
+    virtual bool LetsOthersFirst() const = 0;
     // Its turn in the queue has come. It calls Add() if it has something to do.
     virtual void Rouse() = 0;
     // Others wait. True: it gets nowhere and nobody waits for it, so it goes to the back of the
@@ -52,6 +54,11 @@ class Ticker {
     bool has_place = false;
   };
 
+  struct Queued {
+    std::weak_ptr<Client> client = {};
+    bool has_waited = false;
+  };
+
   void Schedule();
   void Run();
   void Admit(std::size_t most);
@@ -59,7 +66,7 @@ class Ticker {
   const Options options_;
   Executor& executor_;
   std::vector<Awake> awake_;
-  std::deque<std::weak_ptr<Client>> queue_;
+  std::deque<Queued> queue_;
   bool is_scheduled_ = false;
 };
 

@@ -16,6 +16,7 @@ namespace {
 struct Sleeper final : Ticker::Client, std::enable_shared_from_this<Sleeper> {
   Sleeper(Ticker& its_ticker, int its_work) : ticker(its_ticker), work(its_work) {}
   bool Tick() override { return is_awake = ++ticks < work; }
+  bool LetsOthersFirst() const override { return is_polite; }
   void Rouse() override {
     if (!std::exchange(is_awake, true)) ticker.Add(shared_from_this());
   }
@@ -25,6 +26,7 @@ struct Sleeper final : Ticker::Client, std::enable_shared_from_this<Sleeper> {
   const int work;  // In ticks.
   int ticks = 0;
   bool is_awake = false;
+  bool is_polite = false;
 };
 
 class TickerTest : public ::testing::Test {
@@ -53,6 +55,17 @@ TEST_F(TickerTest, FewWorkAtATimeAndThenTheTimerStops) {
   const auto events = world_.events();
   world_.RunFor(Seconds(10));
   EXPECT_EQ(world_.events(), events);
+}
+
+TEST_F(TickerTest, WhoLetsOthersFirstHasItsTurnAfterThem) {
+  for (int i = 0; i < 3; ++i) all_.push_back(std::make_shared<Sleeper>(ticker_, 100));
+  all_.front()->is_polite = true;
+  ticker_.RouseAll({all_.begin(), all_.end()});
+  world_.RunFor(Milliseconds(75));
+  EXPECT_FALSE(all_.front()->is_awake);
+  EXPECT_TRUE(all_.back()->is_awake);
+  world_.RunFor(Milliseconds(50));
+  EXPECT_TRUE(all_.front()->is_awake);
 }
 
 TEST_F(TickerTest, ThoseThatGetNowhereTakeTurns) {

@@ -35,7 +35,7 @@ def call(address, method, request, timeout=20):
                    ('te', 'trailers'), ('content-type', 'application/grpc'))
         connection.sendall(b'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n' + _frame(_SETTINGS, 0, 0, b'')
                            + _frame(_HEADERS, _END_HEADERS, 1, b''.join(_literal(*header) for header in headers))
-                           + _frame(_DATA, _END_STREAM, 1, struct.pack('>BI', 0, len(request)) + request))
+                           + _data_frames(struct.pack('>BI', 0, len(request)) + request))
         body = b''
         while True:
             head = _read(connection, 9)
@@ -75,6 +75,11 @@ def _literal(name, value):
 
 def _frame(kind, flags, stream, payload):
     return len(payload).to_bytes(3, 'big') + struct.pack('>BBI', kind, flags, stream) + payload
+
+
+def _data_frames(body, most=16384):
+    return b''.join(_frame(_DATA, _END_STREAM if at + most >= len(body) else 0, 1, body[at:at + most])
+                    for at in range(0, len(body), most))
 
 
 def _read(connection, size):
