@@ -173,6 +173,28 @@ TEST_P(Join, ANodeThatDrainsLeadsNothing) {
   ExpectWell({});
 }
 
+TEST_P(Join, AllNodesKnowAtOnceWhatPlacementHasDecided) {
+  splits_.Stop();
+  world_.RunFor(Seconds(5));
+  cluster_.SetState(0, StoreState::kDraining);
+  world_.RunFor(Milliseconds(50));
+  for (std::size_t i = 0; i < kFounders; ++i) {
+    EXPECT_EQ(cluster_.node(i)->placement().View()->StateOf(cluster_.store(0)),
+              StoreState::kDraining);
+  }
+}
+
+TEST_P(Join, NobodyKeepsCallingANodeThatWasRemoved) {
+  AwaitJoined(3);
+  AwaitRemoved(0);
+  ExpectWell({0});
+  world_.RunFor(Seconds(60));
+  const std::uint64_t before = cluster_.network().counts().sent;
+  world_.RunFor(Seconds(10));
+  // Three idle nodes: ten messages a second in each of six directions.
+  EXPECT_LE(cluster_.network().counts().sent - before, 600u);
+}
+
 INSTANTIATE_TEST_SUITE_P(Seeds, Join, ::testing::Range(std::uint64_t{1}, std::uint64_t{9}));
 
 }  // namespace

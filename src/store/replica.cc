@@ -56,7 +56,8 @@ RegionError TooMuchWaits(RegionId region) {
       .backoff = kBusyBackoff};
 }
 
-raft::Options RaftOptions(const ReplicaOptions& options, PeerId self, raft::Observer* observer) {
+raft::Options RaftOptions(const ReplicaOptions& options, RegionId region, PeerId self,
+                          raft::Observer* observer) {
   return {.id = self,
           .election_ticks = options.election_ticks,
           .heartbeat_ticks = options.heartbeat_ticks,
@@ -69,6 +70,8 @@ raft::Options RaftOptions(const ReplicaOptions& options, PeerId self, raft::Obse
           .max_uncommitted_bytes = options.max_uncommitted_bytes,
           .max_backlog_bytes = options.max_backlog_bytes,
           .apply_before_durable = options.apply_before_durable,
+          // Its followers answer from what they have, and the next heartbeat may be a second away.
+          .announce_commit = region == kPlacementRegion,
           .quiet = options.quiet_groups,
           .node_leases = options.quiet_groups,
           .priority = options.leader_priority,
@@ -109,8 +112,8 @@ Replica::Replica(const ReplicaOptions& options, const Parts& parts, Host& host, 
                  region.id < kFirstUserRegion ? nullptr : &parts.log_memory),
       region_(std::make_shared<const Region>(std::move(region))),
       random_(seed),
-      raft_(RaftOptions(options, self, parts.observer), RaftStart(*region_, recovered), random_,
-            parts.clock.Now()),
+      raft_(RaftOptions(options, region_id_, self, parts.observer), RaftStart(*region_, recovered),
+            random_, parts.clock.Now()),
       proposals_(region_id_),
       flushed_applied_(recovered.applied.index),
       committed_(raft_.tail().committed().value()),

@@ -17,6 +17,11 @@ constexpr std::size_t kStartAtOnce = 256;
 constexpr Duration kMaintainEvery = Seconds(5);
 constexpr Duration kWatchDiskEvery = Seconds(1);
 
+// Not once it was removed from the cluster.
+bool MayReturn(const StoreObserver& observer, StoreId store) {
+  return !observer.known_stores || std::ranges::count(observer.known_stores(), store) > 0;
+}
+
 bool Grows(const Command& command) {
   return std::any_of(command.mutations.begin(), command.mutations.end(), [](const Mutation& m) {
     return m.kind == Mutation::Kind::kPut ||
@@ -53,12 +58,15 @@ Store::Store(Options options, Parts parts, std::unique_ptr<wal::LogStreams> logs
   beat_ = std::make_unique<NodeBeat>(
       NodeBeat::Options{.interval = options_.replica.vote_refusal / kBeatsATimeout,
                         .timeout = options_.replica.vote_refusal},
-      NodeBeat::Parts{
-          .clock = parts_.clock,
-          .executors = parts_.executors.regions,
-          .send = [this](StoreId to, const Beat& beat) { parts_.transport.Send(to, Encode(beat)); },
-          .on_change = [this](StoreId store, bool live) { OnLiveness(store, live); },
-          .may_support = options_.has_node_leases},
+      NodeBeat::Parts{.clock = parts_.clock,
+                      .executors = parts_.executors.regions,
+                      .send =
+                          [this](StoreId to, const Beat& beat) {
+                            if (beat_->IsLive(to) || MayReturn(observer_, to))
+                              Send(to, Encode(beat));
+                          },
+                      .on_change = [this](StoreId store, bool live) { OnLiveness(store, live); },
+                      .may_support = options_.has_node_leases},
       parts_.random.Next());
   for (Executor* executor : parts_.executors.regions) {
     const Ticker::Options ticks{.tick = options_.replica.tick,
