@@ -1,0 +1,107 @@
+# Prometheus rules for the nodes of one cluster, scraped as the job "rutile". Each alert has a
+# section in docs/operations/alerts.md.
+groups:
+  - name: rutile
+    rules:
+      - alert: RutileNodeDown
+        expr: up{job="rutile"} == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} does not answer"
+          runbook: docs/operations/alerts.md#rutilenodedown
+      - alert: RutileSeveralNodesDown
+        expr: count(up{job="rutile"} == 0) > 1
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} nodes do not answer: regions may lack a majority"
+          runbook: docs/operations/alerts.md#rutileseveralnodesdown
+      - alert: RutileNodeSilent
+        expr: max by (member) (rutile_member_silent_seconds) > 20
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "Other nodes do not hear {{ $labels.member }}"
+          runbook: docs/operations/alerts.md#rutilenodesilent
+      - alert: RutilePlacementHasNoLeader
+        expr: sum(rutile_placement_is_leader) == 0
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: Nobody leads placement, so no transaction can begin
+          runbook: docs/operations/alerts.md#rutileplacementhasnoleader
+      - alert: RutileDiskFillsUp
+        expr: predict_linear(rutile_disk_free_bytes[6h], 24 * 3600) < 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "At this rate the disk of {{ $labels.instance }} is full within a day"
+          runbook: docs/operations/alerts.md#rutilediskfillsup
+      - alert: RutileDiskFull
+        expr: rutile_disk_refuses_growth == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} refuses writes that need space"
+          runbook: docs/operations/alerts.md#rutilediskfull
+      - alert: RutileDiskSlow
+        expr: histogram_quantile(0.99, rate(rutile_log_sync_seconds_bucket[5m])) > 0.25
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Syncs of the log on {{ $labels.instance }} take {{ $value | humanizeDuration }}"
+          runbook: docs/operations/alerts.md#rutilediskslow
+      - alert: RutileEngineStopsWrites
+        expr: avg_over_time(rutile_engine{name="writes_stopped"}[5m]) > 0.2
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The engine of {{ $labels.instance }} cannot keep up with writes"
+          runbook: docs/operations/alerts.md#rutileenginestopswrites
+      - alert: RutileWritesRefused
+        expr: rate(rutile_log_memory_refused_writes_total[2m]) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} refuses writes because the log's memory is full"
+          runbook: docs/operations/alerts.md#rutilewritesrefused
+      - alert: RutileConnectionsRunOut
+        expr: rutile_server_connections / (rutile_server_connections_limit > 0) > 0.9
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has {{ $value | humanizePercentage }} of the connections that it can take"
+          runbook: docs/operations/alerts.md#rutileconnectionsrunout
+      - alert: RutileDataDamaged
+        expr: rutile_damaged_files > 0
+        for: 1h
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has damaged data that no other replica has replaced"
+          runbook: docs/operations/alerts.md#rutiledatadamaged
+      - alert: RutileReplicasDiffer
+        expr: increase(rutile_replica_differences_total[1h]) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "Replicas of a region that {{ $labels.instance }} leads have different data"
+          runbook: docs/operations/alerts.md#rutilereplicasdiffer
+      - alert: RutileReplicaPoisoned
+        expr: rutile_poisoned_replicas > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "A replica on {{ $labels.instance }} has stopped for good"
+          runbook: docs/operations/alerts.md#rutilereplicapoisoned
+      - alert: RutileReplicaImpaired
+        expr: rutile_impaired_replicas > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "A replica on {{ $labels.instance }} waits for what its disk has lost"
+          runbook: docs/operations/alerts.md#rutilereplicaimpaired
+      - alert: RutileGarbageStays
+        expr: sum(increase(rutile_gc_rounds_total{outcome="failed"}[30m])) > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: Rounds of garbage collection keep failing
+          runbook: docs/operations/alerts.md#rutilegarbagestays

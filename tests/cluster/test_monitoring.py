@@ -1,0 +1,121 @@
+"""The dashboard and the alerts of packaging/monitoring, against what nodes really report."""
+import json
+import pathlib
+import re
+import shutil
+import subprocess
+import urllib.error
+import urllib.parse
+import urllib.request
+
+from harness import ClusterTest, endpoints, free_port, run, wait_until
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+RULES = ROOT / 'packaging/monitoring/alerts.yml'
+PANELS = [panel for panel in json.loads((ROOT / 'packaging/monitoring/dashboard.json').read_text())['panels']
+          if panel['type'] != 'row']
+QUERIES = [target['expr'].replace('$node', '.+').replace('$__rate_interval', '1m')
+           for panel in PANELS for target in panel['targets']]
+ALERTS = re.findall(r'- alert: (\w+)\n +expr: (.*)', RULES.read_text())
+
+# For each alert, series that must set it off: a value a minute, in promtool's notation.
+TROUBLE = {
+    'RutileNodeDown': {'up{job="rutile"}': '0x150'},
+    'RutileSeveralNodesDown': {'up{job="rutile",instance="a"}': '0x150', 'up{job="rutile",instance="b"}': '0x150'},
+    'RutileNodeSilent': {'rutile_member_silent_seconds{member="n1"}': '0+60x150'},
+    'RutilePlacementHasNoLeader': {'rutile_placement_is_leader': '0x150'},
+    'RutileDiskFillsUp': {'rutile_disk_free_bytes': '1000-1x150'},
+    'RutileDiskFull': {'rutile_disk_refuses_growth': '1x150'},
+    'RutileDiskSlow': {'rutile_log_sync_seconds_bucket{le="0.1"}': '0+90x150',
+                       'rutile_log_sync_seconds_bucket{le="1"}': '0+100x150',
+                       'rutile_log_sync_seconds_bucket{le="+Inf"}': '0+100x150'},
+    'RutileEngineStopsWrites': {'rutile_engine{name="writes_stopped"}': '1x150'},
+    'RutileWritesRefused': {'rutile_log_memory_refused_writes_total': '0+1x150'},
+    'RutileConnectionsRunOut': {'rutile_server_connections': '95x150', 'rutile_server_connections_limit': '100x150'},
+    'RutileDataDamaged': {'rutile_damaged_files': '1x150'},
+    'RutileReplicasDiffer': {'rutile_replica_differences_total': '0x100 1x50'},
+    'RutileReplicaPoisoned': {'rutile_poisoned_replicas': '1x150'},
+    'RutileReplicaImpaired': {'rutile_impaired_replicas': '1x150'},
+    'RutileGarbageStays': {'rutile_gc_rounds_total{outcome="failed"}': '0+0.1x150'},
+}
+
+
+def fetch(port, path):
+    direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+    with direct.open(f'http://127.0.0.1:{port}{path}') as answer:
+        return answer.read().decode()
+
+
+def ask_prometheus(port, query):
+    try:
+        return json.loads(fetch(port, '/api/v1/query?' + urllib.parse.urlencode({'query': query})))['data']['result']
+    except urllib.error.HTTPError as error:
+        if error.code == 400:
+            raise AssertionError(f'{query}: {error.read().decode()}') from error
+    except urllib.error.URLError:
+        pass  # It does not listen yet.
+    return []
+
+
+class Monitoring(ClusterTest):
+    def start_cluster(self):
+        nodes, ports = self.cluster(), [free_port() for _ in range(3)]
+        for node, port in zip(nodes, ports):
+            node.flags += ('--status-listen', f'127.0.0.1:{port}')
+            node.start()
+        for node in nodes:
+            node.await_listening()
+        self.assert_ok(run('put', 'k', 'v', at=endpoints(nodes)))
+        return nodes, ports
+
+    def need(self, program):
+        if not shutil.which(program):
+            self.skipTest(f'no {program}: scripts/install-deps --monitoring')
+
+    def test_all_that_is_asked_for_is_reported(self):
+        _, ports = self.start_cluster()
+        series = [line for line in fetch(ports[0], '/metrics').splitlines() if not line.startswith('#')]
+        self.assertEqual(len(PANELS), 30)
+        for query in QUERIES + [query for _, query in ALERTS]:
+            asked = re.findall(r'\b((?:rutile|tikv|process)_\w+)(\{.*?\})?', query)
+            self.assertTrue(asked or 'up{' in query, query)
+            for name, selector in asked:
+                labels = re.findall(r'\w+="[^"]*"', selector)
+                self.assertTrue(any(re.match(rf'{name}[{{ ]', line) and all(label in line for label in labels)
+                                    for line in series), f'no node reports {name}{selector}')
+
+    def test_each_alert_says_what_to_do(self):
+        names = [name for name, _ in ALERTS]
+        self.assertEqual(re.findall(r'^## (\w+)$', (ROOT / 'docs/operations/alerts.md').read_text(), re.M), names)
+        self.assertEqual(re.findall(r'runbook: docs/operations/alerts.md#(\w+)', RULES.read_text()),
+                         [name.lower() for name in names])
+
+    def test_each_alert_fires_on_its_trouble(self):
+        self.need('promtool')
+        tests = [{'interval': '1m',
+                  'input_series': [{'series': series, 'values': values} for series, values in TROUBLE[name].items()],
+                  'promql_expr_test': [{'expr': f'count(ALERTS{{alertname="{name}",alertstate="firing"}})',
+                                        'eval_time': '140m', 'exp_samples': [{'labels': '{}', 'value': 1}]}]}
+                 for name, _ in ALERTS]
+        file = pathlib.Path(self.path('tests.yml'))
+        file.write_text(json.dumps({'rule_files': [str(RULES)], 'tests': tests}))
+        self.assert_ok(subprocess.run(['promtool', 'test', 'rules', file], capture_output=True, text=True))
+
+    def test_prometheus_has_a_curve_for_each_panel_and_notices_a_death(self):
+        self.need('prometheus')
+        nodes, ports = self.start_cluster()
+        config, port = pathlib.Path(self.path('prometheus.yml')), free_port()
+        config.write_text(json.dumps({
+            'global': {'scrape_interval': '1s', 'evaluation_interval': '1s'}, 'rule_files': [str(RULES)],
+            'scrape_configs': [{'job_name': 'rutile',
+                                'static_configs': [{'targets': [f'127.0.0.1:{one}' for one in ports]}]}]}))
+        server = subprocess.Popen(['prometheus', f'--config.file={config}', f'--storage.tsdb.path={self.path("tsdb")}',
+                                   f'--web.listen-address=127.0.0.1:{port}'], stderr=subprocess.DEVNULL)
+        self.addCleanup(server.wait)
+        self.addCleanup(server.kill)
+        for query in QUERIES:
+            wait_until(query, lambda: ask_prometheus(port, query))
+        wait_until('no grave alert', lambda: not ask_prometheus(port, 'ALERTS{severity="critical"}'))
+        nodes[2].kill()
+        wait_until('an alert', lambda: ask_prometheus(
+            port, f'ALERTS{{alertname="RutileNodeDown",instance="127.0.0.1:{ports[2]}"}}'))
