@@ -9,5 +9,5 @@ rutile_library(node
 
 rutile_test(node
   SOURCES cluster_spec_test.cc identity_test.cc known_nodes_test.cc leader_handover_test.cc load_watch_test.cc
-          hot_ranges_test.cc placement_group_test.cc region_order_test.cc
+          hot_ranges_test.cc merge_message_test.cc placement_group_test.cc region_order_test.cc
   DEPS base codec env node placement store)

@@ -15,10 +15,19 @@ TEST(RegionOrder, ComesBackAsItWas) {
       .leader = PeerId(12)};
   const std::string whole = Encode(order);
   EXPECT_EQ(DecodeRegionOrder(whole), order);
-  EXPECT_FALSE(DecodeRegionOrder(whole + "x"));
+  EXPECT_FALSE(DecodeRegionOrder(whole + "xx"));
   for (std::size_t size = 0; size < whole.size(); ++size) {
     EXPECT_FALSE(DecodeRegionOrder(whole.substr(0, size))) << size;
   }
+}
+
+// Earlier versions read all other orders as before.
+TEST(RegionOrder, ATargetToMergeIntoFollowsTheRest) {
+  RegionOrder order{.region = RegionId(9), .epoch = {.conf_version = 3, .version = 4}};
+  const std::string without = Encode(order);
+  order.merge_into = RegionId(7);
+  EXPECT_EQ(Encode(order), without + "\x07");
+  EXPECT_EQ(DecodeRegionOrder(Encode(order)), order);
 }
 
 }  // namespace

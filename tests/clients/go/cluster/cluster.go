@@ -88,6 +88,9 @@ func Start(ctx context.Context, binary string) (*Cluster, error) {
 	if size := os.Getenv("RUTILE_TEST_REGION_BYTES"); size != "" {
 		c.flags = append(c.flags, "--region-bytes", size)
 	}
+	if os.Getenv(splitsFlag) != "" {
+		c.flags = append(c.flags, "--merge-after-seconds", "1")
+	}
 	for i, addr := range addrs {
 		name := fmt.Sprintf("n%d", i+1)
 		c.Nodes = append(c.Nodes, &Node{
