@@ -79,6 +79,7 @@ target_link_libraries(rutile_scan_bench PRIVATE rutile_engine rutile_mvcc CLI11:
 add_executable(rutile_txn_bench txn/session.cc txn/txn_bench.cc)
 target_link_libraries(rutile_txn_bench PRIVATE rutile_load rutile_engine rutile_proto CLI11::CLI11
                       rutile_options rutile_warnings)
+rutile_allocator(rutile_txn_bench)
 
 # How long a region takes no writes when it is split, for bench/splits.
 add_executable(rutile_gaps_bench split/gaps_bench.cc)

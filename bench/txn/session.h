@@ -1,5 +1,7 @@
 #pragma once
 
+#include <google/protobuf/arena.h>
+
 #include <cstdint>
 #include <deque>
 #include <functional>
@@ -35,7 +37,10 @@ class TxnSession final : private H2StreamEvents {
     H2Peer& leader = Address(key, request.mutable_context());
     leader.Call(path, request.SerializeAsString(),
                 [path, done = std::move(done)](const Status& status, std::string_view bytes) {
-                  Response response;
+                  // A scan's thousands of pairs would cost the caller as much as they cost the
+                  // node.
+                  google::protobuf::Arena arena;
+                  Response& response = *google::protobuf::Arena::CreateMessage<Response>(&arena);
                   Check(path, status);
                   CheckParsed(
                       path, response.ParseFromArray(bytes.data(), static_cast<int>(bytes.size())));
