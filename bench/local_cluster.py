@@ -10,13 +10,11 @@ import subprocess
 import sys
 import tempfile
 import typing
-import urllib.request
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / 'tests' / 'cluster'))
 import harness as harness  # type: ignore[import]  # noqa: E402
 import wire  # type: ignore[import]  # noqa: E402
 
-SPLITS_A_CALL = 1000
 Json = dict[str, typing.Any]
 Node = typing.Any  # The harness has no types.
 
@@ -42,9 +40,7 @@ class Cluster:
         return str(harness.endpoints(self.running()))
 
     def page(self, node: Node, path: str) -> str:
-        direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-        with direct.open(f'http://127.0.0.1:{self._status_ports[node.name]}{path}') as answer:
-            return str(answer.read().decode())
+        return str(harness.page(self._status_ports[node.name], path).decode())
 
     def metric(self, node: Node, name: str) -> float:
         return next(float(line.split()[-1]) for line in self.page(node, '/metrics').splitlines()
@@ -56,10 +52,7 @@ class Cluster:
                    for node in nodes or self.running())
 
     def split(self, keys: list[str]) -> None:
-        for first in range(0, len(keys), SPLITS_A_CALL):
-            request = wire.message(*[(2, key.encode()) for key in keys[first:first + SPLITS_A_CALL]])
-            harness.wait_until('a split', lambda: wire.fields(wire.call(
-                self.nodes[0].address, '/pdpb.PD/SplitRegions', request)).get(2) == [100])
+        wire.split_at(self.nodes[0].address, keys)
 
     def describe(self) -> Json:
         """As `rutile node list --json` does. Starting that again and again would disturb what is measured."""

@@ -10,27 +10,32 @@ from typing import NamedTuple
 
 # Room -> the rooms that it may include. Adding an arrow is an architectural decision: do it in its
 # own commit, and say why. The DEPS in src/*/CMakeLists.txt must stay within these.
-BELOW_NODE = {'base', 'codec', 'env', 'raft', 'wal', 'engine', 'mvcc', 'txn', 'store', 'kv', 'placement'}
+BELOW_NODE = {'base', 'codec', 'env', 'crypto', 'pairs', 'raft', 'wal', 'engine', 'mvcc', 'txn', 'store', 'kv', 'placement'}
 LAYERS = {
     'base': set(),
     'codec': {'base'},
     'env': {'base'},
+    'crypto': {'base', 'codec', 'env'},
+    'pairs': {'base', 'codec'},
     'raft': {'base'},
     'wal': {'base', 'codec', 'env'},
-    'engine': {'base', 'codec', 'env'},
+    'engine': {'base', 'codec', 'env', 'crypto'},
     'mvcc': {'base', 'codec', 'engine'},
     'txn': {'base', 'codec', 'engine', 'mvcc'},
     'store': {'base', 'codec', 'env', 'raft', 'wal', 'engine'},
-    'kv': {'base', 'codec', 'env', 'engine', 'mvcc', 'txn', 'store'},
+    'kv': {'base', 'codec', 'env', 'pairs', 'engine', 'mvcc', 'txn', 'store'},
     'placement': {'base', 'codec', 'env', 'raft', 'engine', 'store'},
     'client': {'base', 'codec', 'env', 'proto'},
     'client_grpc': {'base', 'client', 'env', 'rpc_wire'},
+    'backup': {'base', 'codec', 'env', 'crypto', 'pairs', 'client', 'client_grpc', 'proto'},
+    'access': {'base', 'codec', 'proto'},
     'node': BELOW_NODE,
     'rpc_seam': {'base', 'client'},
     'rpc_wire': {'base', 'env', 'client', 'proto', 'rpc_seam'},
     'rpc_services': {'base', 'codec', 'env', 'mvcc', 'txn', 'store', 'kv', 'placement', 'proto', 'rpc_seam'},
-    'rpc': BELOW_NODE | {'client', 'node', 'proto', 'rpc_seam', 'rpc_services', 'rpc_wire'},
-    'cmd': BELOW_NODE | {'client', 'client_grpc', 'node', 'proto', 'rpc', 'rpc_services', 'rpc_wire', 'bench', 'sim'},
+    'rpc': BELOW_NODE | {'access', 'client', 'node', 'proto', 'rpc_seam', 'rpc_services', 'rpc_wire'},
+    'cmd': BELOW_NODE | {'access', 'backup', 'client', 'client_grpc', 'node', 'proto', 'rpc', 'rpc_seam', 'rpc_services',
+                         'rpc_wire', 'bench', 'sim'},
     'sim': BELOW_NODE | {'client', 'node', 'proto', 'rpc_services', 'testing', 'raft_testing', 'sim_oracle', 'sim_picture'},
     'bench': BELOW_NODE | {'client', 'client_grpc', 'node', 'proto', 'rpc', 'testing'},
     'testing': set(),
@@ -47,7 +52,8 @@ DOUBLE = re.compile(r'env/sim/.*|.*testing[/.].*')
 
 # Where the machine is touched for real, or another's library is wrapped that touches it. All else
 # runs in the simulated world too, where one seed must give one run.
-REAL = ('src/env/posix/', 'src/rpc/', 'src/rpc/wire/', 'src/cmd/', 'src/engine/rocks/', 'bench/', 'tests/', 'fuzz/')
+REAL = ('src/env/posix/', 'src/rpc/', 'src/rpc/wire/', 'src/cmd/', 'src/engine/rocks/', 'src/backup/', 'bench/',
+        'tests/', 'fuzz/')
 MACHINE = re.compile(r'thread|future|condition_variable|semaphore|latch|barrier|stop_token|random|ctime|time\.h'
                      r'|fstream|filesystem|csignal|signal\.h|sys/.*|unistd\.h|fcntl\.h|poll\.h|dirent\.h|pthread\.h'
                      r'|sched\.h|netdb\.h|netinet/.*|arpa/.*|net/.*')

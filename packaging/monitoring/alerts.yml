@@ -105,3 +105,10 @@ groups:
         annotations:
           summary: Rounds of garbage collection keep failing
           runbook: docs/operations/alerts.md#rutilegarbagestays
+      - alert: RutileCertificateExpires
+        expr: (rutile_certificate_expiry_timestamp_seconds > 0) - time() < 14 * 86400
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "The certificate of {{ $labels.instance }} expires within two weeks"
+          runbook: docs/operations/alerts.md#rutilecertificateexpires

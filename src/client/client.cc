@@ -17,6 +17,7 @@ namespace rutile::client {
 struct Client::Parts {
   Parts(const ClientOptions& options, std::shared_ptr<const rpc::TlsContext> tls_context)
       : tls(std::move(tls_context)),
+        token(options.token),
         raw(options.raw, NewConnect(), clock, executor),
         txn(options.txn, NewConnect(), clock, random, executor),
         placement(std::make_shared<PlacementCalls>(
@@ -27,11 +28,13 @@ struct Client::Parts {
   Connect NewConnect() {
     return [this](const std::string& address) {
       // More often servers of others take for an attack.
-      return rpc::NewH2Channel(address, loop, {.keepalive_interval = Seconds(10), .tls = tls});
+      return rpc::NewH2Channel(address, loop,
+                               {.keepalive_interval = Seconds(10), .tls = tls, .token = token});
     };
   }
 
   const std::shared_ptr<const rpc::TlsContext> tls;
+  const std::string token;
   const posix::BootClock clock = {};
   SeededRandom random{posix::RandomSeed()};
   posix::ThreadExecutor executor{"client"};
@@ -48,6 +51,9 @@ Result<std::unique_ptr<Client>> Client::Open(ClientOptions options) {
   }
   for (const std::string& endpoint : options.endpoints) {
     RUTILE_RETURN_IF_ERROR(rpc::CheckListenAddress(endpoint).WithContext("endpoint"));
+  }
+  if (!std::ranges::all_of(options.token, [](char c) { return c > ' ' && c <= '~'; })) {
+    return Status(Code::kInvalidArgument, "a token is one word of printable ASCII");
   }
   std::shared_ptr<const rpc::TlsContext> tls;
   if (!options.tls.empty()) {

@@ -25,6 +25,8 @@ struct ClientOptions {
   // How the two clients work; their endpoints are those above.
   RawClientOptions raw = {};
   TxnClientOptions txn = {};
+  // Says who calls, to a cluster with access control; empty: the certificate does, if there is one.
+  std::string token = {};
 };
 
 // A call to whoever leads placement that neither of the two clients has.

@@ -213,6 +213,7 @@ std::optional<Status> Operations::Learn(Attempt& attempt, const Route& asked,
 }
 
 void Operations::Retry(const std::shared_ptr<Attempt>& attempt, Status why) {
+  if (IsDenial(why)) return Refused(*attempt, std::move(why), Route());
   attempt->last_error = std::move(why);
   const bool at_once = attempt->is_told && !attempt->was_told;
   attempt->was_told = std::exchange(attempt->is_told, false);

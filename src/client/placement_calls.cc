@@ -36,6 +36,11 @@ bool IsNotLeader(const Status& status) {
 
 }  // namespace
 
+bool IsDenial(const Status& status) {
+  return status.code() == Code::kFailedPrecondition &&
+         status.message().find("access denied") != std::string_view::npos;
+}
+
 Status PlacementCalls::StatusOf(const pdpb::Error& error) {
   switch (error.type()) {
     case pdpb::OK: return {};
@@ -151,7 +156,8 @@ void PlacementCalls::OnAnswer(Asking& asking, const std::string& address, Status
   if (status.ok()) status = asking.question.take(bytes);
   if (status.ok()) return End(asking, {});
   // Who does not know the cluster yet is refused for that alone.
-  const bool is_stranger = cluster_ == 0 && status.code() == Code::kFailedPrecondition;
+  const bool is_stranger =
+      cluster_ == 0 && status.code() == Code::kFailedPrecondition && !IsDenial(status);
   if (IsFinal(status) && !is_stranger) return End(asking, std::move(status));
   const bool is_untouched = status.code() == Code::kIoError || IsNotLeader(status);
   if (asking.question.is_once && !is_untouched) {

@@ -22,6 +22,9 @@ class GetMembersResponse;
 
 namespace rutile::client {
 
+// Whether access control has refused a call. Asking again does not help.
+bool IsDenial(const Status& status);
+
 // Whom to ask first, and for how long.
 struct PlacementOptions {
   std::vector<std::string> endpoints = {};  // "host:port".

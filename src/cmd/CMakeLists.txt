@@ -1,5 +1,6 @@
 find_package(CLI11 REQUIRED)
 find_library(LIBEDIT edit REQUIRED)
+find_library(PROFILER profiler REQUIRED)
 find_package(nlohmann_json REQUIRED)
 
 # CLI11's header is by far the most expensive one, and half of the files declare options.
@@ -10,10 +11,12 @@ add_executable(rutile
   region_operator.cc replica_table.cc serve.cc server.cc
   shell_history.cc sim_command.cc sim_jobs.cc sim_run.cc sim_scenarios.cc sim_totals.cc status.cc
   stderr_log.cc text.cc text_lines.cc times_to_live.cc txn_shell.cc wal_command.cc wal_dump.cc
-  wal_stats.cc wal_transfer.cc)
+  wal_stats.cc wal_transfer.cc
+  access_command.cc backup_command.cc backup_text.cc certificate_watch.cc config_command.cc data_encryption.cc
+  debug_bundle.cc diagnosis.cc node_settings.cc profiles.cc secrets.cc serve_flags.cc settings.cc)
 target_link_libraries(rutile PRIVATE
-  rutile_load rutile_sim rutile_rpc rutile_node rutile_client rutile_client_grpc rutile_options rutile_warnings
-  CLI11::CLI11 nlohmann_json::nlohmann_json ${LIBEDIT})
+  rutile_backup rutile_load rutile_sim rutile_rpc rutile_node rutile_client rutile_client_grpc rutile_options rutile_warnings
+  CLI11::CLI11 nlohmann_json::nlohmann_json ${LIBEDIT} ${PROFILER})
 target_precompile_headers(rutile PRIVATE <CLI/CLI.hpp>)
 rutile_allocator(rutile)
 

@@ -6,6 +6,7 @@
 
 #include "base/mutex.h"
 #include "base/trim.h"
+#include "cmd/secrets.h"
 #include "proto/keyspacepb.pb.h"
 
 namespace rutile::cmd {
@@ -43,6 +44,16 @@ void ClientFlags::AddTo(CLI::App& command) {
       .add_option("--tls-cert", tls.cert, "Show this certificate to nodes that ask for one (PEM)")
       ->envname("RUTILE_TLS_CERT");
   command.add_option("--tls-key", tls.key, "The key to it (PEM)")->envname("RUTILE_TLS_KEY");
+  const auto read_token = [this](const std::string& path) {
+    const Result<std::vector<std::string>> tokens = ReadSecrets(path);
+    if (!tokens.ok())
+      throw CLI::ValidationError("--token-file", std::string(tokens.status().message()));
+    if (!tokens.value().empty()) token = tokens.value().front();
+  };
+  command
+      .add_option_function<std::string>("--token-file", read_token,
+                                        "Has a user's token, or the secret of the cluster")
+      ->envname("RUTILE_TOKEN_FILE");
 }
 
 void ClientFlags::AddKeyspaceTo(CLI::App& command) {
@@ -64,7 +75,7 @@ std::vector<std::string> ClientFlags::EndpointList() const {
 }
 
 client::ClientOptions ClientFlags::ToOptions() const {
-  client::ClientOptions options{.endpoints = EndpointList(), .tls = tls};
+  client::ClientOptions options{.endpoints = EndpointList(), .tls = tls, .token = token};
   options.raw.timeout = Milliseconds(timeout_ms);
   options.txn.timeout = Milliseconds(timeout_ms);
   return options;

@@ -25,6 +25,11 @@ inline constexpr int kExitDataFailed = 70;  // The disk failed or the data do no
 
 // Each adds its subcommands to `app`; one that runs sets `*exit_code`.
 void AddServe(CLI::App& app, int* exit_code);
+void AddBackup(CLI::App& app, int* exit_code);
+void AddAccess(CLI::App& app, int* exit_code);
+void AddConfig(CLI::App& app, int* exit_code);
+void AddConfigCheck(CLI::App& config, int* exit_code);
+void AddDebugBundle(CLI::App& app, int* exit_code);
 void AddPlayground(CLI::App& app, int* exit_code);
 void AddKeyCommands(CLI::App& app, int* exit_code);
 void AddKeyspace(CLI::App& app, int* exit_code);

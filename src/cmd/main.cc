@@ -40,6 +40,10 @@ int main(int argc, char** argv) {
   rutile::cmd::AddNode(app, &exit_code);
   rutile::cmd::AddRecover(app, &exit_code);
   rutile::cmd::AddRegion(app, &exit_code);
+  rutile::cmd::AddBackup(app, &exit_code);
+  rutile::cmd::AddAccess(app, &exit_code);
+  rutile::cmd::AddConfig(app, &exit_code);
+  rutile::cmd::AddDebugBundle(app, &exit_code);
   rutile::cmd::AddWal(app, &exit_code);
   rutile::cmd::AddBench(app, &exit_code);
   rutile::cmd::AddSim(app, &exit_code);

@@ -27,9 +27,9 @@ std::uint64_t RemoveSpares(FileSystem& files, const std::string& directory) {
 
 }  // namespace
 
-std::uint64_t MakeRoomToStart(FileSystem& files, const std::string& log,
-                              const std::string& tables) {
-  const Result<std::uint64_t> orphans = engine::RemoveOrphanedTables(tables);
+std::uint64_t MakeRoomToStart(FileSystem& files, const std::string& log, const std::string& tables,
+                              rocksdb::Env* env) {
+  const Result<std::uint64_t> orphans = engine::RemoveOrphanedTables(tables, env);
   if (orphans.ok() && orphans.value() > 0) return orphans.value();
   std::uint64_t bytes = RemoveSpares(files, log);
   for (std::size_t stream = 1; files.Exists(wal::StreamDirectory(log, stream)); ++stream) {

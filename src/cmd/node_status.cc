@@ -3,6 +3,7 @@
 #include <nlohmann/json.hpp>
 #include <utility>
 
+#include "client/placement_calls.h"
 #include "proto/rutile/node.pb.h"
 
 namespace rutile::cmd {
@@ -61,7 +62,21 @@ Result<std::vector<MemberAnswer>> AskMembers(ClientSession& session, const Clien
     }
     return answers;
   }
-  return std::move(last).WithContext("no node answered");
+  return client::IsDenial(last) ? last : std::move(last).WithContext("no node answered");
+}
+
+Result<std::vector<MemberAnswer>> CallMembers(ClientSession& session, const ClientFlags& flags,
+                                              const std::string& method, const std::string& request,
+                                              Duration timeout) {
+  const Duration brief = std::min(Seconds(2), Milliseconds(flags.timeout_ms));
+  RUTILE_ASSIGN_OR_RETURN(std::vector<MemberAnswer> members,
+                          AskMembers(session, flags, brief, {.is_brief = true}));
+  std::vector<std::string> addresses;
+  addresses.reserve(members.size());
+  for (const MemberAnswer& member : members) addresses.push_back(member.address);
+  std::vector<Result<std::string>> answers = session.CallAll(addresses, method, request, timeout);
+  for (std::size_t i = 0; i < members.size(); ++i) members[i].status = std::move(answers[i]);
+  return members;
 }
 
 }  // namespace rutile::cmd

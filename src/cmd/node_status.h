@@ -28,4 +28,9 @@ struct MemberAnswer {
 Result<std::vector<MemberAnswer>> AskMembers(ClientSession& session, const ClientFlags& flags,
                                              Duration timeout, node::StatusScope scope);
 
+// Makes one call of each member, at the same time. Their `status` is the encoded answer.
+Result<std::vector<MemberAnswer>> CallMembers(ClientSession& session, const ClientFlags& flags,
+                                              const std::string& method, const std::string& request,
+                                              Duration timeout);
+
 }  // namespace rutile::cmd

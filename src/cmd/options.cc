@@ -10,8 +10,9 @@ namespace rutile::cmd {
 namespace {
 
 // An empty text is a value like others, or has a message of its own.
-constexpr std::array<std::string_view, 8> kMayBeEmpty = {
-    "--api-version", "--cluster-token", "--expect", "--history", "key", "value", "start", "end"};
+constexpr std::array<std::string_view, 9> kMayBeEmpty = {
+    "--to-prefix", "--api-version", "--cluster-token", "--expect", "--history",
+    "key",         "value",         "start",           "end"};
 
 }  // namespace
 

@@ -158,6 +158,9 @@ class Joining {
       request.set_wall_ms(finder_.clock.WallMillis());
       Result<JoinResponse> answer = Call(request);
       const bool answer_came = answer.ok();
+      if (answer.status().code() == Code::kFailedPrecondition) {  // Its secret is not theirs.
+        return answer.status().WithContext("--join " + options_.join);
+      }
       const bool may_pass = !answer_came || answer.value().try_again();
       if (!may_pass) return Judge(std::move(answer).value());
       Status why = answer.ok() ? Status(Code::kUnavailable, answer.value().error())

@@ -10,6 +10,7 @@
 #include <thread>
 #include <utility>
 
+#include "client/placement_calls.h"
 #include "cmd/node_status.h"
 #include "proto/pdpb.pb.h"
 #include "proto/rutile/node.pb.h"
@@ -134,7 +135,7 @@ Result<PeerId> RegionOperator::AllocatePeer() {
 }
 
 Status RegionOperator::Wait(const Status& why) const {
-  if (Now() > end_ || is_nowhere_) return why;
+  if (Now() > end_ || is_nowhere_ || client::IsDenial(why)) return why;
   std::this_thread::sleep_for(kPause);
   return {};
 }

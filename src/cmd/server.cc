@@ -10,8 +10,14 @@
 #include "base/random.h"
 #include "client/garbage_keeper.h"
 #include "client/region_calls.h"
+#include "cmd/certificate_watch.h"
+#include "cmd/data_encryption.h"
+#include "cmd/diagnosis.h"
 #include "cmd/make_room.h"
+#include "cmd/node_settings.h"
 #include "cmd/own_cluster.h"
+#include "cmd/profiles.h"
+#include "cmd/secrets.h"
 #include "engine/rocks/rocks_engine.h"
 #include "env/posix/event_loop.h"
 #include "env/posix/file_limit.h"
@@ -21,6 +27,8 @@
 #include "env/posix/thread_priority.h"
 #include "node/known_nodes.h"
 #include "node/node.h"
+#include "rpc/access_calls.h"
+#include "rpc/backup_calls.h"
 #include "rpc/connection_limit.h"
 #include "rpc/garbage_report.h"
 #include "rpc/h2_server.h"
@@ -59,6 +67,8 @@ constexpr Duration kSpacePoll = Seconds(1);
 constexpr Duration kReminder = Seconds(60);
 // How often a node looks up its own name while it leads nowhere.
 constexpr Duration kNamePoll = Milliseconds(500);
+// How often settings, certificates and the key file are looked at.
+constexpr Duration kWatchEvery = Seconds(1);
 constexpr Duration kPlacementPoll = Milliseconds(50);
 // With less, an engine is not even asked to open: it writes a new list of its files first.
 constexpr std::uint64_t kSpaceToOpen = std::uint64_t{16} << 20;
@@ -71,8 +81,46 @@ Status NoSpaceToOpen(const std::string& directory, std::uint64_t free_bytes) {
 }
 // Between nodes something is always said. After a cut, the system's own retries come ever more
 // seldom: a new connection is there sooner.
-rpc::ChannelOptions PeerChannel(std::shared_ptr<const rpc::TlsContext> tls) {
-  return {.keepalive_interval = Seconds(1), .keepalive_timeout = Seconds(2), .tls = std::move(tls)};
+rpc::ChannelOptions PeerChannel(rpc::ChannelOptions options) {
+  options.keepalive_interval = Seconds(1);
+  options.keepalive_timeout = Seconds(2);
+  return options;
+}
+
+using Loops = std::vector<std::unique_ptr<posix::EventLoop>>;
+
+// One for each so many processors.
+Loops NewLoops(const std::string& name, std::size_t processors, std::size_t each,
+               std::size_t most) {
+  Loops loops;
+  for (std::size_t i = 0; i < std::clamp<std::size_t>(processors / each, 1, most); ++i) {
+    loops.push_back(
+        std::make_unique<posix::EventLoop>(i == 0 ? name : name + "-" + std::to_string(i)));
+  }
+  return loops;
+}
+
+template <class As>
+std::vector<As*> PointersTo(const Loops& loops) {
+  std::vector<As*> pointers;
+  for (const auto& loop : loops) pointers.push_back(loop.get());
+  return pointers;
+}
+
+// But for who the node is.
+node::Node::Options NodeOptionsOf(const ServerOptions& options) {
+  return {.replica = options.replica,
+          .raw = options.raw,
+          .txn = {.max_key_bytes = options.raw.max_key_bytes,
+                  .max_value_bytes = options.raw.max_value_bytes,
+                  .max_scan_limit = options.raw.max_scan_limit,
+                  .scheduler = {.memory_locks = {.max_region_bytes = options.memory_locks_bytes}}},
+          .garbage = {.notice = GcNotice(options.gc_life)},
+          .split = {.region_bytes = options.region_bytes},
+          .balance = {.dead_after = options.replace_after, .merge_after = options.merge_after},
+          .cluster_version = options.cluster_version,
+          .zone = options.zone,
+          .wal = options.log};
 }
 
 // Where others find what listens at `listen`, whose port may have been free to choose: a host that
@@ -135,6 +183,12 @@ class Server::Parts {
   const std::string& status_address() const { return status_address_; }
 
  private:
+  Status Secure(const Process& process);
+  // With what has changed while it runs. On the operator's executor, as the next.
+  void Reconfigure(const ServerOptions& next);
+  void Watch();
+  std::string RenderMetrics() const;  // Beside the node's own.
+  Status ListenForStatus();
   Status FindCluster(const Process& process);
   // They come and go while the node runs.
   void TakeNodes(const std::vector<placement::Member>& nodes);
@@ -147,7 +201,7 @@ class Server::Parts {
   std::uint64_t FreeBytes();
   void MakeRoom();
   std::string EngineDirectory() const { return options_.data + "/kv"; }
-  Status Listen();
+  Status Listen(const Process& process);
   void MakeTransport();
   std::shared_ptr<client::RegionCalls> NewRegionCalls();
   std::vector<std::string> NodeAddresses() const;  // Any thread.
@@ -163,8 +217,13 @@ class Server::Parts {
   SeededRandom random_;
   SeededRandom garbage_random_;  // On the background executor.
   std::unique_ptr<DirectoryLock> lock_;
-  std::shared_ptr<const rpc::TlsContext> server_tls_;  // Null: connections are not encrypted.
-  std::shared_ptr<const rpc::TlsContext> client_tls_;  // Of connections to other nodes.
+  std::unique_ptr<DataEncryption> encryption_;      // Null: the data are not encrypted.
+  std::unique_ptr<CertificateWatch> certificates_;  // Null: connections are not.
+  rpc::ChannelOptions to_nodes_;
+  std::unique_ptr<rpc::Guard> guard_;
+  rpc::SlowRequests slow_{logger_, clock_};
+  engine::BlockCache block_cache_{options_.block_cache_bytes};
+  std::unique_ptr<NodeSettings> settings_;
   node::ClusterSpec cluster_;
   node::Identity identity_;
   mutable Mutex nodes_mutex_;
@@ -178,13 +237,17 @@ class Server::Parts {
   rpc::GarbageReport garbage_report_{logger_, clock_};
 
   // Their threads are stopped before the node goes; the objects outlive whoever may still post.
-  posix::EventLoop client_loop_{"client"};  // Requests, and reads.
-  posix::EventLoop region_loop_{"region"};  // Raft, and the streams between nodes.
-  posix::EventLoop bulk_loop_{"bulk"};      // Snapshots on their way out.
+  const Loops client_loops_ =
+      NewLoops("client", options_.processors, 4, 8);  // Requests, and reads.
+  const Loops region_loops_ = NewLoops("region", options_.processors, 8, 4);  // Raft.
+  posix::EventLoop& client_loop_ = *client_loops_.front();  // Also the node's own calls.
+  posix::EventLoop& region_loop_ = *region_loops_.front();  // Also the streams between nodes.
+  posix::EventLoop bulk_loop_{"bulk"};                      // Snapshots on their way out.
   std::vector<std::unique_ptr<posix::ThreadExecutor>> log_executors_;  // One for each stream.
   posix::ThreadExecutor apply_executor_{"apply"};
   posix::ThreadExecutor background_executor_{"background", kBackgroundNice};
-  posix::ThreadExecutor reads_executor_{"reads"};  // Long ones.
+  posix::ThreadExecutor reads_executor_{"reads"};        // Long ones.
+  posix::ThreadExecutor operator_executor_{"operator"};  // Settings, and what else they change.
 
   // While it starts and while it stops, a node does not wait for space; nor does it fail for want
   // of it.
@@ -213,26 +276,83 @@ Status Server::Parts::Start(const Process& process) {
                {"for_connections", std::to_string(file_shares_.connections)},
                {"for_tables", std::to_string(file_shares_.engine)});
   }
-  if (!options_.tls.empty()) {
-    using Side = rpc::TlsContext::Side;
-    RUTILE_ASSIGN_OR_RETURN(server_tls_, rpc::TlsContext::Load(options_.tls, Side::kServer));
-    RUTILE_ASSIGN_OR_RETURN(client_tls_, rpc::TlsContext::Load(options_.tls, Side::kClient));
-  }
   RUTILE_RETURN_IF_ERROR(files_.CreateDirectories("."));
   RUTILE_ASSIGN_OR_RETURN(lock_, files_.Lock("LOCK"));
+  RUTILE_RETURN_IF_ERROR(Secure(process));
   RUTILE_RETURN_IF_ERROR(FindCluster(process));
+  if (certificates_ == nullptr && !rpc::IsLoopback(options_.listen)) {
+    // Also at the level of errors.
+    logger_.Write(LogLevel::kWarn, __FILE__, __LINE__,
+                  "this node listens beyond this machine without TLS: whoever reaches it sees what "
+                  "is sent, and may do everything unless access control is on; give it --tls-cert",
+                  {{"listen", options_.listen}});
+  }
   MakeTransport();
   RUTILE_RETURN_IF_ERROR(AwaitOwnName(process));
   RUTILE_RETURN_IF_ERROR(OpenNodeOnceThereIsSpace(process));
   hurry_ = false;
   node_->Start();
-  RUTILE_RETURN_IF_ERROR(Listen());
+  RUTILE_RETURN_IF_ERROR(Listen(process));
   RUTILE_RETURN_IF_ERROR(AwaitPlacement(process));
-  StartGarbageKeeper();
+  operator_executor_.Post([this] {
+    StartGarbageKeeper();
+    Watch();
+  });
   serving_ = true;
   RUTILE_LOG(logger_, kInfo, "node is serving", {"name", identity_.name}, {"address", address_},
              {"cluster", ToString(identity_.cluster)}, {"store", ToString(identity_.store)});
   return {};
+}
+
+Status Server::Parts::Secure(const Process& process) {
+  if (!options_.tls.empty()) {
+    RUTILE_ASSIGN_OR_RETURN(certificates_, CertificateWatch::Load(options_.tls, logger_));
+    to_nodes_.tls = certificates_->client();
+  }
+  RUTILE_ASSIGN_OR_RETURN(const std::vector<std::string> secrets,
+                          ReadSecrets(options_.secret_file));
+  if (!secrets.empty()) to_nodes_.token = secrets.front();
+  guard_ = std::make_unique<rpc::Guard>(
+      secrets, process.audit != nullptr ? *process.audit : logger_, clock_);
+  guard_->SetMode(options_.access_control);
+  slow_.SetThreshold(options_.slow_request);
+  RUTILE_ASSIGN_OR_RETURN(encryption_,
+                          DataEncryption::OpenOrBegin(files_, options_.encryption_key_file));
+  if (encryption_ != nullptr) encryption_->Rotate(logger_);
+  RUTILE_ASSIGN_OR_RETURN(
+      settings_,
+      NodeSettings::Open({.given = process.given,
+                          .files = files_,
+                          .guard = *guard_,
+                          .logger = logger_,
+                          .executor = operator_executor_,
+                          .apply = [this](const ServerOptions& next) { Reconfigure(next); }}));
+  return {};
+}
+
+void Server::Parts::Reconfigure(const ServerOptions& next) {
+  logger_.SetLevel(next.log_level);
+  slow_.SetThreshold(next.slow_request);
+  guard_->SetMode(next.access_control);
+  block_cache_.Resize(next.block_cache_bytes);
+  node_->Reconfigure(NodeOptionsOf(next));
+  if (next.gc_interval == options_.gc_interval && next.gc_life == options_.gc_life) return;
+  options_.gc_interval = next.gc_interval;
+  options_.gc_life = next.gc_life;
+  StartGarbageKeeper();
+}
+
+void Server::Parts::Watch() {
+  settings_->Take(*node_->placement().View()->settings);
+  if (certificates_ != nullptr) certificates_->Look(options_.advertise);
+  if (encryption_ != nullptr) encryption_->Rotate(logger_);
+  operator_executor_.PostAfter(kWatchEvery, [this] { Watch(); });
+}
+
+std::string Server::Parts::RenderMetrics() const {
+  return log_metrics_.Render() + server_metrics_.Render() + garbage_report_.Render() +
+         guard_->Render() + slow_.Render() +
+         CertificateWatch::Render(certificates_ == nullptr ? 0 : certificates_->expiry());
 }
 
 Status Server::Parts::FindCluster(const Process& process) {
@@ -297,11 +417,11 @@ void Server::Parts::MakeTransport() {
   transport_ = std::make_unique<rpc::PeerTransport>(
       std::move(options), clock_, region_loop_, std::make_unique<SeededRandom>(random_.Next()),
       [this](const std::string& address) {
-        return rpc::NewH2Channel(address, region_loop_, PeerChannel(client_tls_));
+        return rpc::NewH2Channel(address, region_loop_, PeerChannel(to_nodes_));
       });
   bulk_loop_.Post([] { posix::RunInBackground(kBackgroundNice); });
   transport_->SendBulkBy(bulk_loop_, [this](const std::string& address) {
-    return rpc::NewH2Channel(address, bulk_loop_, PeerChannel(client_tls_));
+    return rpc::NewH2Channel(address, bulk_loop_, PeerChannel(to_nodes_));
   });
   for (const placement::Member& member : cluster_.members) {
     transport_->SetAddress(member.store, member.address);
@@ -346,7 +466,9 @@ Status Server::Parts::OpenNodeOnceThereIsSpace(const Process& process) {
 }
 
 void Server::Parts::MakeRoom() {
-  const std::uint64_t freed = MakeRoomToStart(files_, options_.log.directory, EngineDirectory());
+  const std::uint64_t freed =
+      MakeRoomToStart(files_, options_.log.directory, EngineDirectory(),
+                      encryption_ == nullptr ? nullptr : encryption_->env());
   if (freed == 0) return;
   RUTILE_LOG(logger_, kInfo, "the disk is full, files that are not needed were removed",
              {"bytes", std::to_string(freed)});
@@ -361,7 +483,10 @@ Status Server::Parts::OpenNode(const Process& process) {
   log_executors_.clear();  // Of an attempt that failed.
   engine::RocksOptions engine_options;
   engine_options.directory = EngineDirectory();
-  engine_options.block_cache_bytes = options_.block_cache_bytes;
+  engine_options.block_cache = &block_cache_;
+  engine_options.background_jobs =
+      static_cast<int>(std::clamp<std::size_t>(options_.processors / 2, 3, 16));
+  if (encryption_ != nullptr) engine_options.env = encryption_->env();
   engine_options.write_buffer_bytes = options_.write_buffer_bytes;
   engine_options.max_open_files = static_cast<int>(file_shares_.engine);
   engine_options.kept_free_bytes =
@@ -374,29 +499,18 @@ Status Server::Parts::OpenNode(const Process& process) {
         std::make_unique<posix::ThreadExecutor>(i == 0 ? "log" : "log-" + std::to_string(i)));
     log.push_back(log_executors_.back().get());
   }
+  node::Node::Options node_options = NodeOptionsOf(options_);
+  node_options.cluster = cluster_;
+  node_options.identity = identity_;
   RUTILE_ASSIGN_OR_RETURN(
       node_,
       node::Node::Open(
-          {.cluster = cluster_,
-           .identity = identity_,
-           .replica = options_.replica,
-           .raw = options_.raw,
-           .txn = {.max_key_bytes = options_.raw.max_key_bytes,
-                   .max_value_bytes = options_.raw.max_value_bytes,
-                   .max_scan_limit = options_.raw.max_scan_limit,
-                   .scheduler = {.memory_locks = {.max_region_bytes =
-                                                      options_.memory_locks_bytes}}},
-           .garbage = {.notice = GcNotice(options_.gc_life)},
-           .split = {.region_bytes = options_.region_bytes},
-           .balance = {.dead_after = options_.replace_after, .merge_after = options_.merge_after},
-           .cluster_version = options_.cluster_version,
-           .zone = options_.zone,
-           .wal = options_.log},
+          std::move(node_options),
           {.clock = clock_,
            .random = random_,
-           .files = files_,
+           .files = encryption_ == nullptr ? files_ : encryption_->files(),
            .transport = *transport_,
-           .executors = {.regions = {&region_loop_},
+           .executors = {.regions = PointersTo<Executor>(region_loops_),
                          .apply = {&apply_executor_},
                          .log = std::move(log),
                          .background = &background_executor_,
@@ -417,7 +531,7 @@ Status Server::Parts::OpenNode(const Process& process) {
   return {};
 }
 
-Status Server::Parts::Listen() {
+Status Server::Parts::Listen(const Process& process) {
   rpc::Methods methods;
   const rpc::Served served{
       .cluster = identity_.cluster, .api = identity_.api, .shares_locks = [this] {
@@ -434,38 +548,53 @@ Status Server::Parts::Listen() {
         node_->splitter().Split(header, std::move(keys), std::move(done));
       });
   store_calls_->Register(&methods);
-  batch_ = std::make_unique<rpc::BatchService>(*raw_, *txn_, *store_calls_);
+  batch_ =
+      std::make_unique<rpc::BatchService>(*raw_, *txn_, *store_calls_, rpc::BatchLimits(), &slow_);
   batch_->Register(&methods);
   placement_ = std::make_unique<rpc::PlacementService>(node_->placement(), node_->cluster_clock(),
-                                                       server_tls_ == nullptr ? "http" : "https");
+                                                       certificates_ == nullptr ? "http" : "https");
   placement_->Register(&methods);
   rpc::RegisterSplitCalls(node_->placement(), NewRegionCalls(), &methods);
   status_ = std::make_unique<rpc::NodeService>(*node_);
   status_->Register(&methods);
   rpc::RegisterMembershipCalls(*node_, &methods);
+  rpc::RegisterBackupCalls(*node_, &methods);
+  rpc::RegisterAccessCalls(*node_, &methods);
+  settings_->Register(node_->placement(), &methods);
+  RegisterDiagnosis({.metrics = [this] { return rpc::RenderNodeMetrics(*node_) + RenderMetrics(); },
+                     .recent_log = process.recent_log,
+                     .executor = operator_executor_},
+                    &methods);
   transport_->Register(methods);
   rpc::RegisterHealth(methods, [this] { return serving_.load(std::memory_order_relaxed); });
 
   rpc::ServerOptions server;
   server.listen = options_.listen;
-  server.tls = server_tls_;
+  if (certificates_ != nullptr) server.tls = certificates_->server();
+  server.guard = guard_.get();
+  server.slow = &slow_;
   server.max_connections = file_shares_.connections;
   server.log = [this](std::string_view line) { RUTILE_LOG(logger_, kWarn, line); };
   server.metrics = &server_metrics_;
-  server.forward.tls = client_tls_;
+  server.forward.tls = to_nodes_.tls;
   server.forward.current = [this] { return NodeAddresses(); };
   server.forward.self = cluster_.Find(identity_.name)->address;
-  RUTILE_ASSIGN_OR_RETURN(server_, rpc::StartH2Server(server, std::move(methods), {&client_loop_}));
+  RUTILE_ASSIGN_OR_RETURN(server_, rpc::StartH2Server(server, std::move(methods),
+                                                      PointersTo<posix::EventLoop>(client_loops_)));
   address_ = options_.listen;
-  if (options_.status_listen.empty()) return {};
-  RUTILE_ASSIGN_OR_RETURN(http_,
-                          rpc::HttpStatusServer::Start(
-                              options_.status_listen, *node_, [this] { return serving_.load(); },
-                              [this] {
-                                return log_metrics_.Render() + server_metrics_.Render() +
-                                       garbage_report_.Render();
-                              },
-                              /*is_encrypted=*/server_tls_ != nullptr));
+  return options_.status_listen.empty() ? Status() : ListenForStatus();
+}
+
+Status Server::Parts::ListenForStatus() {
+  const auto is_serving = [this] { return serving_.load(); };
+  const rpc::HttpExtras extras{
+      .is_guarded = [this] { return guard_->mode() == rpc::AccessControl::kOn; },
+      .profiles = {{"profile", std::bind_front(TakeProfile, Profile::Of::kProcessor, is_serving)},
+                   {"heap", std::bind_front(TakeProfile, Profile::Of::kHeap, is_serving)}}};
+  RUTILE_ASSIGN_OR_RETURN(
+      http_, rpc::HttpStatusServer::Start(
+                 options_.status_listen, *node_, is_serving, [this] { return RenderMetrics(); },
+                 /*is_encrypted=*/certificates_ != nullptr, extras));
   status_address_ = options_.status_listen;
   node_->placement().SetStatusAddress(ReachableAddress(
       options_.status_listen, http_->port(), node_->cluster().Find(identity_.name)->address));
@@ -484,7 +613,7 @@ std::vector<std::string> Server::Parts::NodeAddresses() const {
 
 client::Connect Server::Parts::ClientConnect() {
   return [this](const std::string& address) {
-    return rpc::NewH2Channel(address, client_loop_, {.tls = client_tls_});
+    return rpc::NewH2Channel(address, client_loop_, to_nodes_);
   };
 }
 
@@ -496,6 +625,7 @@ std::shared_ptr<client::RegionCalls> Server::Parts::NewRegionCalls() {
 }
 
 void Server::Parts::StartGarbageKeeper() {
+  garbage_.reset();
   if (options_.gc_interval == Duration()) return;
   client::GarbageOptions options;
   options.life = options_.gc_life;
@@ -532,17 +662,19 @@ void Server::Parts::Drain() {
 }
 
 void Server::Parts::StopExecutors() {
+  operator_executor_.Shutdown();
   for (const auto& executor : log_executors_) executor->Shutdown();
   apply_executor_.Shutdown();
   background_executor_.Shutdown();
   reads_executor_.Shutdown();
-  region_loop_.Shutdown();
+  for (const auto& loop : region_loops_) loop->Shutdown();
   bulk_loop_.Shutdown();
-  client_loop_.Shutdown();
+  for (const auto& loop : client_loops_) loop->Shutdown();
 }
 
 void Server::Parts::Stop() {
   serving_ = false;
+  operator_executor_.Shutdown();
   if (garbage_ != nullptr) garbage_->Stop();
   Drain();
   http_.reset();

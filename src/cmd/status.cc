@@ -13,6 +13,7 @@
 #include <utility>
 #include <vector>
 
+#include "client/placement_calls.h"
 #include "cmd/client_session.h"
 #include "cmd/commands.h"
 #include "cmd/hot_table.h"
@@ -235,8 +236,8 @@ int RunStatus(StatusFlags flags) {
                                 .region = RegionId(flags.choice.region.value_or(0))};
   const Result<std::vector<NodeAnswer>> nodes = AskAll(*session.value(), flags.client, scope);
   if (!nodes.ok()) {
-    Fail(nodes.status());
-    return kExitUnreachable;
+    const int failed = Fail(nodes.status());
+    return client::IsDenial(nodes.status()) ? failed : kExitUnreachable;
   }
   const std::vector<std::string> complaints = Complaints(nodes.value());
   if (flags.as_json) {

@@ -2,6 +2,7 @@
 
 #include <condition_variable>
 #include <cstdint>
+#include <cstdio>
 #include <initializer_list>
 #include <mutex>
 #include <string>
@@ -13,12 +14,12 @@
 
 namespace rutile::cmd {
 
-// Writes log lines to stderr from a thread of its own: whoever logs never waits for a stuck disk or
-// pipe. What does not fit into the queue is dropped and counted in the log itself.
+// Writes log lines to stderr or a file, from a thread of its own: whoever logs never waits for a
+// stuck disk or pipe. What does not fit into the queue is dropped and counted in the log itself.
 class StderrLog final : public LogSink {
  public:
-  // `clock` outlives the sink.
-  explicit StderrLog(const Clock& clock);
+  // Both outlive the sink.
+  explicit StderrLog(const Clock& clock, std::FILE* out = stderr);
   // Writes what is queued.
   ~StderrLog() override;
 
@@ -26,14 +27,18 @@ class StderrLog final : public LogSink {
              std::initializer_list<LogField> fields) override;
   // Returns when all that was written before is out, or after a second.
   void Flush();
+  // The last lines, of a quarter of a mebibyte at least.
+  std::string Recent();
 
  private:
   void Run();
 
   const Clock& clock_;
+  std::FILE* const out_;
   std::mutex mutex_;
   std::condition_variable changed_;
   std::string queue_;  // Guarded by mutex_, as is all that follows.
+  std::string recent_;
   std::uint64_t dropped_ = 0;
   bool writing_ = false;
   bool stopping_ = false;

@@ -19,6 +19,7 @@ CLI::App* AddAction(CLI::App& parent, const std::string& name, const std::string
   CLI::App* command = parent.add_subcommand(name, what);
   command->add_option("--data", flags->data, "Data directory of a node that does not run")
       ->required();
+  command->add_option("--encryption-key-file", flags->encryption_key_file, "As the node has it");
   command->callback([flags, exit_code, action] { *exit_code = action(*flags); });
   return command;
 }
@@ -94,10 +95,12 @@ Status VerifyLog(FileSystem& files, const std::string& directory, Verified* all)
 
 }  // namespace
 
-Result<StoppedNode> StoppedNode::Open(const std::string& data,
+Result<StoppedNode> StoppedNode::Open(const WalFlags& flags,
                                       posix::PosixFileSystem::Access access) {
   StoppedNode node;
-  node.files = std::make_unique<posix::PosixFileSystem>(data, access);
+  const std::string& data = flags.data;
+  node.disk = std::make_unique<posix::PosixFileSystem>(data, access);
+  node.files = node.disk.get();
   const std::string first = wal::Options().directory;
   if (const Status status = node.files->List(first).status(); !status.ok()) {
     const std::string what =
@@ -106,6 +109,9 @@ Result<StoppedNode> StoppedNode::Open(const std::string& data,
     return Status(Code::kInvalidArgument, what + "; give the data directory of a node");
   }
   RUTILE_ASSIGN_OR_RETURN(node.lock, node.files->Lock("LOCK"));
+  RUTILE_ASSIGN_OR_RETURN(node.encryption,
+                          DataEncryption::Open(*node.disk, flags.encryption_key_file));
+  if (node.encryption != nullptr) node.files = &node.encryption->files();
   const Result<node::Identity> identity = node::LoadIdentity(*node.files);
   for (std::size_t i = 0;; ++i) {
     std::string directory = wal::StreamDirectory(first, i);
@@ -122,7 +128,7 @@ Result<StoppedNode> StoppedNode::Open(const std::string& data,
 }
 
 int WalVerify(const WalFlags& flags) {
-  const Result<StoppedNode> node = StoppedNode::Open(flags.data);
+  const Result<StoppedNode> node = StoppedNode::Open(flags);
   if (!node.ok()) return Fail(node.status());
   FileSystem& files = *node.value().files;
   Verified all{.stopping = VerifyIdentity(flags, files)};

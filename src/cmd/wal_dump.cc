@@ -204,7 +204,7 @@ class Dump {
 }  // namespace
 
 int WalDump(const WalFlags& flags) {
-  const Result<StoppedNode> node = StoppedNode::Open(flags.data);
+  const Result<StoppedNode> node = StoppedNode::Open(flags);
   if (!node.ok()) return Fail(node.status());
   const Dump dump(flags);
   bool damaged = false;

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "base/status.h"
+#include "cmd/data_encryption.h"
 #include "env/posix/posix_files.h"
 
 namespace rutile::cmd {
@@ -13,6 +14,7 @@ namespace rutile::cmd {
 // Of all `rutile wal` commands; each uses some.
 struct WalFlags {
   std::string data = {};
+  std::string encryption_key_file = {};
   std::string name = {};  // Empty: any node's.
   std::uint64_t region = 0;
   std::uint64_t from = 0;
@@ -28,16 +30,17 @@ struct WalFlags {
 
 // The data directory of a node that does not run, kept from running while this lives.
 struct StoppedNode {
-  std::unique_ptr<posix::PosixFileSystem> files = {};
+  std::unique_ptr<posix::PosixFileSystem> disk = {};
+  std::unique_ptr<DataEncryption> encryption = {};  // Null: it has none.
+  FileSystem* files = nullptr;                      // One of the two.
   std::unique_ptr<DirectoryLock> lock = {};
   // Of the streams of its log, below the data directory: those that it has on record, or where the
   // record cannot be read those that are there.
   std::vector<std::string> logs = {};
 
   // Changes nothing but the lock's file.
-  static Result<StoppedNode> Open(
-      const std::string& data,
-      posix::PosixFileSystem::Access access = posix::PosixFileSystem::Access::kRead);
+  static Result<StoppedNode> Open(const WalFlags& flags, posix::PosixFileSystem::Access access =
+                                                             posix::PosixFileSystem::Access::kRead);
 };
 
 // Each returns the exit code.

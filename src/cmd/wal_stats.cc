@@ -107,7 +107,7 @@ void Print(const Json& use) {
 }  // namespace
 
 int WalStats(const WalFlags& flags) {
-  const Result<StoppedNode> node = StoppedNode::Open(flags.data);
+  const Result<StoppedNode> node = StoppedNode::Open(flags);
   if (!node.ok()) return Fail(node.status());
   bool damaged = false;
   std::vector<wal::LogUse> streams;

@@ -39,7 +39,7 @@ Status Export(const WalFlags& flags, wal::RegionCopy* copy) {
     return Status(Code::kInvalidArgument,
                   "--out " + flags.out + ": it exists already; name a file that does not");
   }
-  RUTILE_ASSIGN_OR_RETURN(const StoppedNode node, StoppedNode::Open(flags.data));
+  RUTILE_ASSIGN_OR_RETURN(const StoppedNode node, StoppedNode::Open(flags));
   RUTILE_ASSIGN_OR_RETURN(*copy, CopyFrom(node, RegionId(flags.region)));
   return WriteFileAtomically(target, ".", name, wal::EncodeRegionCopy(*copy));
 }
@@ -60,7 +60,7 @@ Status Import(const WalFlags& flags, wal::RegionCopy* copy) {
                                               std::to_string(flags.region));
   }
   RUTILE_ASSIGN_OR_RETURN(const StoppedNode node,
-                          StoppedNode::Open(flags.data, posix::PosixFileSystem::Access::kChange));
+                          StoppedNode::Open(flags, posix::PosixFileSystem::Access::kChange));
   // Where a start with as many streams looks for it.
   wal::Options options;
   options.directory = node.logs[wal::HomeOf(copy->region, node.logs.size())];

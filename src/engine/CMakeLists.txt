@@ -12,10 +12,11 @@ rutile_library(engine
     delete_range.cc kv_engine.cc
     memory/damaged_engine.cc memory/image.cc memory/memory_engine.cc memory/memory_table.cc
     memory/sorted_map.cc
+    rocks/block_cache.cc rocks/rocks_encryption.cc
     rocks/rocks_batch.cc rocks/rocks_borders.cc rocks/rocks_damage.cc rocks/rocks_engine.cc rocks/rocks_filter.cc rocks/rocks_health.cc
     rocks/rocks_listener.cc rocks/rocks_log.cc rocks/rocks_old_ranges.cc rocks/rocks_orphans.cc rocks/rocks_read.cc
     rocks/rocks_settings.cc rocks/rocks_space.cc rocks/rocks_status.cc rocks/rocks_tables.cc
-  DEPS base codec env
+  DEPS base codec env crypto
   LIBS ${rocksdb})
 
 # Engines in directories of their own, for the tests of this room and of those above it.

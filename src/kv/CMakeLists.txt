@@ -6,8 +6,8 @@ rutile_library(kv
           garbage_filter.cc kv_state_machine.cc lock_handover.cc lock_waits.cc max_timestamp_sync.cc
           pessimistic_locks.cc raw_kv.cc raw_value.cc region_collection.cc region_flashback.cc region_marks.cc
           region_resolver.cc replica_comparison.cc resolved_timestamps.cc safe_point.cc shared_data.cc split_keys.cc txn_kv.cc
-          txn_read_admission.cc txn_scheduler.cc txn_walk.cc
-  DEPS base codec env engine mvcc txn store
+          export_page.cc raw_cuts.cc raw_export.cc txn_export.cc txn_read_admission.cc txn_scheduler.cc txn_walk.cc
+  DEPS base codec env pairs engine mvcc txn store
   LIBS ${FARMHASH})
 
 rutile_test(kv
@@ -15,6 +15,6 @@ rutile_test(kv
           garbage_filter_test.cc lock_handover_test.cc lock_waits_test.cc marks_cache_test.cc
           pessimistic_counters_test.cc pessimistic_locks_test.cc raw_kv_test.cc read_admission_test.cc
           region_flashback_test.cc replica_comparison_test.cc resolved_timestamps_test.cc shared_locks_test.cc split_keys_test.cc
-          time_limit_test.cc txn_async_test.cc txn_kv_test.cc
+          raw_cuts_test.cc txn_export_test.cc time_limit_test.cc txn_async_test.cc txn_kv_test.cc
   DEPS kv engine_testing)
 set_tests_properties(kv PROPERTIES COST 100)  # It takes longest, so it begins first.

@@ -68,6 +68,7 @@ class GarbageCollector {
       : parts_(std::move(parts)), options_(options), batch_(options.region.remove_records) {}
 
   void Start();
+  void SetNotice(Duration notice) { options_.notice = notice; }  // On the executor.
   Totals totals() const;
 
  private:
@@ -103,7 +104,7 @@ class GarbageCollector {
              const RegionCollection::Ending& ending);
 
   Parts parts_;
-  const Options options_;
+  Options options_;
   // On the executor, as what follows: the safe point as of the last look, and the regions that were
   // found then and are not begun.
   mvcc::Timestamp safe_point_;

@@ -279,16 +279,23 @@ void RawKv::BatchGet(const store::RequestHeader& header, std::vector<std::string
                               });
 }
 
+void RawKv::Propose(const store::RequestHeader& header, store::Command command,
+                    store::WriteDone done) {
+  hold_.Pass([this, header, command = std::move(command), done = std::move(done)]() mutable {
+    store_.Write(header, std::move(command), std::move(done));
+  });
+}
+
 void RawKv::Write(const store::RequestHeader& header, std::vector<store::Mutation> mutations,
                   RawDone<Done> done) {
   store::Command command{
       .epoch = {}, .now_seconds = NowSeconds(), .mutations = std::move(mutations)};
-  store_.Write(header, std::move(command),
-               [done = std::move(done)](store::WriteOutcome outcome) mutable {
-                 if (auto* error = std::get_if<store::RegionError>(&outcome))
-                   return done(std::move(*error));
-                 done(Done{});
-               });
+  Propose(header, std::move(command),
+          [done = std::move(done)](store::WriteOutcome outcome) mutable {
+            if (auto* error = std::get_if<store::RegionError>(&outcome))
+              return done(std::move(*error));
+            done(Done{});
+          });
 }
 
 void RawKv::Put(const store::RequestHeader& header, std::vector<RawPair> pairs,
@@ -402,12 +409,12 @@ void RawKv::CompareAndSwap(const store::RequestHeader& header, RawCompareAndSwap
        .value = EncodeRawValue(request.value, ExpiryOf(request.ttl_seconds)),
        .expected = std::move(request.expected),
        .swap_deletes = request.delete_key});
-  store_.Write(header, std::move(command),
-               [done = std::move(done)](store::WriteOutcome outcome) mutable {
-                 if (auto* error = std::get_if<store::RegionError>(&outcome))
-                   return done(std::move(*error));
-                 done(std::get<store::CommandResult>(std::move(outcome)));
-               });
+  Propose(header, std::move(command),
+          [done = std::move(done)](store::WriteOutcome outcome) mutable {
+            if (auto* error = std::get_if<store::RegionError>(&outcome))
+              return done(std::move(*error));
+            done(std::get<store::CommandResult>(std::move(outcome)));
+          });
 }
 
 void RawKv::Checksum(const store::RequestHeader& header, std::vector<RawRange> ranges,

@@ -9,10 +9,12 @@
 #include <variant>
 #include <vector>
 
+#include "base/live.h"
 #include "base/status.h"
 #include "base/task.h"
 #include "codec/api_version.h"
 #include "env/env.h"
+#include "kv/write_hold.h"
 #include "store/region_error.h"
 #include "store/store.h"
 
@@ -20,10 +22,10 @@ namespace rutile::kv {
 
 // What the raw calls accept; configuration of the node.
 struct RawLimits {
-  std::size_t max_key_bytes = std::size_t{8} << 10;
-  std::size_t max_value_bytes = std::size_t{6} << 20;
-  bool allow_empty_values = true;
-  std::uint32_t max_scan_limit = 100'000;  // Pairs of one scan.
+  Live<std::size_t> max_key_bytes = std::size_t{8} << 10;
+  Live<std::size_t> max_value_bytes = std::size_t{6} << 20;
+  Live<bool> allow_empty_values = true;
+  Live<std::uint32_t> max_scan_limit = 100'000;  // Pairs of one scan.
 };
 
 // The answer to a raw call: a T, a region error, or a Status whose message is for the user (a bad
@@ -118,6 +120,10 @@ class RawKv {
   void Checksum(const store::RequestHeader& header, std::vector<RawRange> ranges,
                 RawDone<RawChecksum> done);
 
+  void SetLimits(const RawLimits& limits) { limits_ = limits; }
+  // All writes pass it.
+  WriteHold& hold() { return hold_; }
+
  private:
   Status CheckKey(std::string_view key) const;
   Status CheckValue(std::string_view key, std::string_view value) const;
@@ -130,6 +136,7 @@ class RawKv {
   std::vector<RawRange> Stored(std::vector<RawRange> ranges) const;
   void Write(const store::RequestHeader& header, std::vector<store::Mutation> mutations,
              RawDone<Done> done);
+  void Propose(const store::RequestHeader& header, store::Command command, store::WriteDone done);
   // Runs `read` on a view and hands on what it returns. One that may take long returns an optional
   // reply: nothing when its turn is over, and then it is run again.
   template <class T, class F>
@@ -141,8 +148,9 @@ class RawKv {
 
   store::Store& store_;
   const Clock& clock_;
-  const RawLimits limits_;
+  RawLimits limits_;
   const codec::ApiVersion api_;
+  WriteHold hold_;
 };
 
 }  // namespace rutile::kv

@@ -15,18 +15,18 @@ constexpr std::size_t kBatchLocks = 256;
 }  // namespace
 
 void RegionResolver::Run(TxnKv& kv, const store::RequestHeader& header, Fates fates,
-                         TxnDone<txn::Outcome> done) {
+                         TxnDone<txn::Outcome> done, Reach reach) {
   if (fates.empty()) return done(txn::Outcome());
   const std::shared_ptr<RegionResolver> self(
-      new RegionResolver(kv, header, std::move(fates), std::move(done)));
+      new RegionResolver(kv, header, std::move(fates), std::move(done), std::move(reach)));
   self->Look();
 }
 
 void RegionResolver::RollBackPessimistic(TxnKv& kv, const store::RequestHeader& header,
                                          mvcc::Timestamp start, mvcc::Timestamp for_update,
-                                         TxnDone<txn::Outcome> done) {
-  const std::shared_ptr<RegionResolver> self(
-      new RegionResolver(kv, header, {{start, mvcc::Timestamp()}}, std::move(done)));
+                                         TxnDone<txn::Outcome> done, Reach reach) {
+  const std::shared_ptr<RegionResolver> self(new RegionResolver(
+      kv, header, {{start, mvcc::Timestamp()}}, std::move(done), std::move(reach)));
   self->pessimistic_up_to_ = for_update;
   self->Look();
 }
@@ -53,6 +53,7 @@ void RegionResolver::OnLocks(const std::vector<mvcc::KeyIsLocked>& locks) {
   for (const mvcc::KeyIsLocked& locked : locks) {
     const bool is_pessimistic = locked.lock.kind == mvcc::Lock::Kind::kPessimistic;
     if (pessimistic_up_to_ && !is_pessimistic) continue;
+    if (reach_ && !reach_(locked.key)) continue;
     found_[locked.lock.start].push_back(locked.key);
   }
   ResolveNext();

@@ -204,6 +204,12 @@ Status CheckTimestamp(const mvcc::View& view) {
 
 }  // namespace
 
+void TxnKv::SetLimits(const TxnLimits& limits) {
+  limits_.max_key_bytes = limits.max_key_bytes;
+  limits_.max_value_bytes = limits.max_value_bytes;
+  limits_.max_scan_limit = limits.max_scan_limit;
+}
+
 Status TxnKv::CheckKey(std::string_view key) const {
   if (key.empty()) return Status(Code::kInvalidArgument, "the key is empty");
   if (key.size() <= limits_.max_key_bytes) return {};
@@ -359,6 +365,26 @@ void TxnKv::Scan(const store::RequestHeader& header, TxnScan scan, mvcc::View vi
                                                 const Locks& met) mutable {
                 return walk.Go(data, as, met);
               });
+}
+
+void TxnKv::Walk(const store::RequestHeader& header, const KeyRange& range, mvcc::View view,
+                 Walker walker, TxnDone<Walked> done) {
+  if (Status status = CheckTimestamp(view); !status.ok()) {
+    return Refuse(header, std::move(status), std::move(done));
+  }
+  Locks locks = concurrency_.AdmitScan(view, range.lower, range.upper, SIZE_MAX);
+  std::string question = QuestionOf(
+      header, view, [&] { return KeyBorders{.lower = range.lower, .upper = range.upper}; });
+  Read<Walked>(header, std::move(view), std::move(question), std::move(locks), std::move(done),
+               [first = range.lower, walker = std::move(walker)](
+                   const store::ReadView& data, const mvcc::View& as,
+                   const Locks& met) mutable -> std::optional<TxnReply<Walked>> {
+                 if (auto error = KeyOutside(data.region, first)) return *std::move(error);
+                 const Result<bool> is_done = walker(data, as, met);
+                 if (!is_done.ok()) return is_done.status();
+                 if (!is_done.value()) return std::nullopt;
+                 return Walked{};
+               });
 }
 
 void TxnKv::ScanLocks(const store::RequestHeader& header, mvcc::LockScan scan,

@@ -10,6 +10,8 @@
 #include <variant>
 #include <vector>
 
+#include "base/key_range.h"
+#include "base/live.h"
 #include "base/status.h"
 #include "base/task.h"
 #include "env/env.h"
@@ -41,9 +43,9 @@ namespace rutile::kv {
 
 // What the transactional calls accept; configuration of the node.
 struct TxnLimits {
-  std::size_t max_key_bytes = std::size_t{8} << 10;
-  std::size_t max_value_bytes = std::size_t{6} << 20;
-  std::uint32_t max_scan_limit = 100'000;  // Pairs and locks of one scan.
+  Live<std::size_t> max_key_bytes = std::size_t{8} << 10;
+  Live<std::size_t> max_value_bytes = std::size_t{6} << 20;
+  Live<std::uint32_t> max_scan_limit = 100'000;  // Pairs and locks of one scan.
   // Of one look into the records. A fraction of a second, and less than a message may have.
   mvcc::InspectLimits inspect = {.records = 250'000, .bytes = std::size_t{16} << 20};
   TxnScheduler::Options scheduler = {};
@@ -75,6 +77,7 @@ struct TxnScan {
   std::uint32_t sample_step = 0;  // As in mvcc::Scanner::Options.
 };
 
+struct Walked {};
 struct RangeRemoved {};
 struct FlashbackDone {};
 // What a pipelined transaction has flushed to a key; nothing: that it is deleted.
@@ -127,8 +130,15 @@ class TxnKv {
                 TxnDone<Items> done);
   // Clipped to the region. A reversed range holds nothing.
   void Scan(const store::RequestHeader& header, TxnScan scan, mvcc::View view, TxnDone<Items> done);
-  // Likewise; no lower bound: from the region's start. A limit of zero stands for the highest there
-  // is. Up to `latest` this counts as a read: what is committed there later has its locks here.
+  // A read of a range that begins in the region, by who brings his own way through it. `walker`
+  // is called turn after turn until it returns true. It gets the locks in memory that it must heed.
+  using Walker = UniqueFunction<Result<bool>(const store::ReadView& data, const mvcc::View& view,
+                                             const mvcc::LockMap& locks)>;
+  void Walk(const store::RequestHeader& header, const KeyRange& range, mvcc::View view,
+            Walker walker, TxnDone<Walked> done);
+  // As Scan(); no lower bound: from the region's start. A limit of zero stands for the highest
+  // there is. Up to `latest` this counts as a read: what is committed there later has its locks
+  // here.
   void ScanLocks(const store::RequestHeader& header, mvcc::LockScan scan,
                  TxnDone<std::vector<mvcc::KeyIsLocked>> done);
 
@@ -194,6 +204,8 @@ class TxnKv {
   void Flashback(const store::RequestHeader& header, RegionFlashback::Request request,
                  TxnDone<FlashbackDone> done);
 
+  // Those that are Live.
+  void SetLimits(const TxnLimits& limits);
   const TxnScheduler& scheduler() const { return scheduler_; }
   TxnScheduler& scheduler() { return scheduler_; }
   const txn::ConcurrencyManager& concurrency() const { return concurrency_; }
@@ -246,7 +258,7 @@ class TxnKv {
 
   store::Store& store_;
   Executor& executor_;
-  const TxnLimits limits_;
+  TxnLimits limits_;
   txn::ConcurrencyManager concurrency_;
   const std::shared_ptr<MaxTimestampSync> sync_;  // The store knows it, as the last two, weakly.
   ResolvedTimestamps resolved_;

@@ -53,6 +53,7 @@ void TxnScheduler::Run(const store::RequestHeader& header, std::vector<std::stri
                   .finished = std::move(finished),
                   .flashback = flashback,
                   .deadline = DeadlineOf(header, store_.clock())};
+  if (header.trace) header.trace->Enter(RequestTrace::Stage::kKeys, store_.clock().Now());
   const std::optional<Admitted> admitted = Admit(command);
   if (!admitted) {
     return command.done(store::RegionError(store::ServerIsBusy{
@@ -115,6 +116,9 @@ void TxnScheduler::Begin(txn::CommandId id) {
     found->second.waits_for_keys = false;
   }
   Command& command = Find(id);
+  if (const auto& trace = command.header.trace) {
+    trace->Enter(RequestTrace::Stage::kWork, store_.clock().Now());
+  }
   // Before the snapshot: see the class.
   const std::optional<store::GateState> gate = store_.Gate(command.header.region);
   if (gate && command.header.term.IsZero()) command.header.term = gate->term;
@@ -224,6 +228,10 @@ void TxnScheduler::Finish(txn::CommandId id, Ending ending) {
   if (std::holds_alternative<Finished>(ending)) {
     memory_locks_.Forget(command.header.region, command.header.term, command.written_over);
     if (command.finished) command.finished();
+  }
+  if (const auto& trace = command.header.trace) {
+    // A request that is not answered now waits for a lock.
+    trace->Enter(RequestTrace::Stage::kKeys, store_.clock().Now());
   }
   // The next command that gets the keys may lock them, too.
   command.locks.Release();

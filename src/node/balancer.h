@@ -51,6 +51,11 @@ class Balancer {
   void OnOrder(std::string_view payload);
   // From now on this node hands to others what it leads, as soon as they can take it.
   void HandOver();
+  // On the executor.
+  void SetOptions(const Options& options, std::uint64_t region_bytes) {
+    options_ = options;
+    parts_.region_bytes = region_bytes;
+  }
   // The channel of orders on the transport between stores.
   static constexpr std::uint8_t kChannel = 6;
 
@@ -80,8 +85,8 @@ class Balancer {
   // Who has got its share serves as all do.
   void Welcome(const DrawnCluster& drawn);
 
-  const Options options_;
-  const Parts parts_;
+  Options options_;
+  Parts parts_;
   Instant led_since_ = {};
   Instant planned_ = {};
   std::size_t moves_ = 0;             // Under way when it was last looked.

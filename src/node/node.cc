@@ -36,7 +36,8 @@ Node::Node(Options options, const Environment& environment)
       clock_(environment.clock),
       cluster_clock_(environment.clock),
       executor_(*environment.executors.background),
-      started_(environment.clock.Now()) {}
+      started_(environment.clock.Now()),
+      dead_after_(options_.balance.dead_after) {}
 
 Node::~Node() {
   if (engine_ != nullptr) engine_->SetFilter(nullptr);
@@ -155,6 +156,13 @@ std::unique_ptr<store::StateMachine> Node::MachineOf(const store::Region& region
 }
 
 void Node::OpenServices(const Environment& environment) {
+  cuts_ = std::make_unique<kv::RawCuts>(
+      kv::RawCuts::Options{.is_encoded = options_.identity.api == codec::ApiVersion::kV2},
+      kv::RawCuts::Parts{.store = *store_,
+                         .engine = *engine_,
+                         .writes = raw_->hold(),
+                         .executor = *environment.executors.reads,
+                         .clock = cluster_clock_});
   // No process of this node asks a thousand times a millisecond, all its life long.
   constexpr int kIdsBits = 10;
   timestamps_ = std::make_unique<placement::TimestampRelay>(placement::TimestampRelay::Parts{
@@ -246,6 +254,17 @@ void Node::Start() {
   load_->Start();
 }
 
+void Node::Reconfigure(const Options& options) {
+  raw_->SetLimits(options.raw);
+  txn_->SetLimits(options.txn);
+  splitter_->SetRegionBytes(options.split.region_bytes);
+  dead_after_ = options.balance.dead_after;
+  executor_.Post([this, options] {
+    balancer_->SetOptions(options.balance, options.split.region_bytes);
+    garbage_->SetNotice(options.garbage.notice);
+  });
+}
+
 void Node::Drain() {
   placement_->SayStopping();
   balancer_->HandOver();
@@ -258,12 +277,12 @@ bool Node::CanHandOver() const {
 }
 
 DrawnCluster Node::Draw() const {
-  return DrawCluster(*placement_, options_.balance.dead_after,
+  return DrawCluster(*placement_, dead_after_,
                      /*at_least=*/clock_.Now() - started_);
 }
 
 std::string Node::DescribeCluster() const {
-  return ClusterJson(*placement_, Draw(), options_.balance.dead_after, load_->History());
+  return ClusterJson(*placement_, Draw(), dead_after_, load_->History());
 }
 
 void Node::TransferLeadership(RegionId region, PeerId to) {

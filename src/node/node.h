@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "base/live.h"
 #include "base/log.h"
 #include "base/status.h"
 #include "base/task.h"
@@ -13,6 +14,7 @@
 #include "env/env.h"
 #include "kv/garbage_collector.h"
 #include "kv/garbage_filter.h"
+#include "kv/raw_cuts.h"
 #include "kv/raw_kv.h"
 #include "kv/replica_comparison.h"
 #include "kv/txn_kv.h"
@@ -88,6 +90,9 @@ class Node {
   Node& operator=(const Node&) = delete;
 
   void Start();
+  // Takes over what can change while it runs: the limits of keys, values and scans, the size of
+  // regions, the balancer's times, and the notice for garbage.
+  void Reconfigure(const Options& options);
   // Asks `to` to lead a region that is led here, with the locks of transactions that stand in
   // memory; see store::Store::TransferLeadership.
   void TransferLeadership(RegionId region, PeerId to);
@@ -109,6 +114,7 @@ class Node {
   const ClusterSpec& cluster() const { return options_.cluster; }
   store::Store& store() { return *store_; }
   kv::RawKv& raw() { return *raw_; }
+  kv::RawCuts& cuts() { return *cuts_; }
   kv::TxnKv& txn() { return *txn_; }
   const kv::GarbageCollector& garbage() const { return *garbage_; }
   const kv::GarbageFilter& garbage_filter() const { return *garbage_filter_; }
@@ -142,6 +148,7 @@ class Node {
   placement::ClusterClock cluster_clock_;
   Executor& executor_;  // For what nobody waits for.
   const Instant started_;
+  Live<Duration> dead_after_;
   std::unique_ptr<engine::KvEngine> engine_;
   std::shared_ptr<kv::GarbageFilter> garbage_filter_;
   // Also while no replica of placement's is here: on a node that joins it comes later.
@@ -149,6 +156,7 @@ class Node {
       std::make_shared<placement::StateMachine>();
   std::unique_ptr<store::Store> store_;
   std::unique_ptr<kv::RawKv> raw_;
+  std::unique_ptr<kv::RawCuts> cuts_;
   std::unique_ptr<placement::Placement> placement_;
   std::unique_ptr<placement::TimestampRelay> timestamps_;
   std::unique_ptr<kv::TxnKv> txn_;

@@ -46,9 +46,10 @@ void RegionSplitter::Look() {
 
 std::uint32_t RegionSplitter::MeasureAndSplit(const store::Region& region) {
   const std::uint64_t bytes = kv::BytesOf(parts_.engine, region);
-  if (options_.region_bytes > 0 && bytes >= options_.region_bytes + options_.region_bytes / 2) {
+  const std::uint64_t usual = options_.region_bytes;
+  if (usual > 0 && bytes >= usual + usual / 2) {
     Result<std::vector<std::string>> keys =
-        kv::KeysToSplitAt(parts_.engine, region, options_.region_bytes, kMostParts);
+        kv::KeysToSplitAt(parts_.engine, region, usual, kMostParts);
     // Whoever reads damaged data says so.
     if (keys.ok() && !keys.value().empty()) {
       Split({.region = region.id, .epoch = region.epoch}, std::move(keys).value(),

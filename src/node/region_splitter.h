@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "base/ids.h"
+#include "base/live.h"
 #include "base/time.h"
 #include "engine/kv_engine.h"
 #include "env/env.h"
@@ -25,7 +26,7 @@ class RegionSplitter {
  public:
   struct Options {
     // What grows to half as much again is cut into parts of about this size; zero: it is not.
-    std::uint64_t region_bytes = std::uint64_t{256} << 20;
+    Live<std::uint64_t> region_bytes = std::uint64_t{256} << 20;
     Duration look_every = Seconds(10);
     double hot_from = 0.5;  // See HotRanges.
   };
@@ -52,6 +53,7 @@ class RegionSplitter {
   void SplitNear(RegionId region, const std::string& key);
 
   const Options& options() const { return options_; }
+  void SetRegionBytes(std::uint64_t bytes) { options_.region_bytes = bytes; }
 
  private:
   struct Errand {
@@ -76,7 +78,7 @@ class RegionSplitter {
   void GetIds(ErrandPtr errand, std::uint64_t count);
   void Ask(const ErrandPtr& errand);
 
-  const Options options_;
+  Options options_;
   const Parts parts_;
   std::vector<Size> sizes_;  // Of what is led here, by id. Only on the executor, as the next.
   std::uint64_t looks_ = 0;

@@ -1,7 +1,7 @@
 rutile_library(placement
-  SOURCES cluster_clock.cc keyspace.cc leader_relay.cc lease_clock.cc node_news.cc placement.cc
+  SOURCES change_setting.cc cluster_clock.cc keyspace.cc leader_relay.cc lease_clock.cc node_news.cc placement.cc
           placement_leader.cc placement_nodes.cc placement_version.cc planner.cc planner_ranges.cc route_table.cc
-          state.cc timestamp_oracle.cc timestamp_relay.cc told_regions.cc value_apply.cc
+          settings.cc state.cc timestamp_oracle.cc timestamp_relay.cc told_regions.cc value_apply.cc
           value_commands.cc value_feed.cc value_watchers.cc values.cc wall_clocks.cc
   DEPS base codec engine env store)
 

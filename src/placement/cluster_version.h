@@ -14,6 +14,8 @@ inline constexpr std::uint64_t kSplits = 2;
 inline constexpr std::uint64_t kMoves = 3;
 // Leases by nodes, and regions that merge.
 inline constexpr std::uint64_t kManyRegions = 4;
-inline constexpr std::uint64_t kNewest = kManyRegions;
+// Settings of the cluster, and its users.
+inline constexpr std::uint64_t kSettings = 5;
+inline constexpr std::uint64_t kNewest = kSettings;
 
 }  // namespace rutile::placement::cluster_version

@@ -30,6 +30,7 @@ enum class CommandKind : std::uint8_t {
   kAddStore = 13,
   kSetStoreState = 14,
   kSetReplicas = 15,
+  kPutSetting = 16,
   kValues = 32,
 };
 
@@ -157,6 +158,12 @@ struct Encoder {
     Begin(CommandKind::kSetReplicas);
     codec::PutVarint(&out, c.count);
   }
+  void operator()(const PutSetting& c) {
+    Begin(CommandKind::kPutSetting);
+    codec::PutVarint(&out, c.revision);
+    codec::PutBytes(&out, c.name);
+    PutOptional(&out, c.value);
+  }
   void operator()(const ValueCommand& c) {
     Begin(CommandKind::kValues);
     AppendValueCommand(c, &out);
@@ -169,6 +176,7 @@ constexpr std::string_view kTimestampBound = "tso";
 constexpr std::string_view kGcSafePoint = "gc";
 constexpr std::string_view kClusterVersion = "cluster-version";
 constexpr std::string_view kReplicas = "replicas";
+constexpr std::string_view kSettingsName = "settings";
 constexpr std::string_view kStorePrefix = "store/";
 constexpr std::string_view kStoreStatePrefix = "store-state/";
 constexpr std::string_view kServicePrefix = "service/";
@@ -284,6 +292,16 @@ struct Applier {
     state.replicas = c.count;
     PutNumber(kReplicas, c.count);
   }
+  void operator()(const PutSetting& c) {
+    result = c.revision == state.settings->revision ? "1" : "0";
+    if (result == "0") return;
+    Settings next = *state.settings;
+    ++next.revision;
+    next.values.erase(c.name);
+    if (c.value) next.values.emplace(c.name, *c.value);
+    changes.Put(Family::kMeta, codec::PlacementKey(kSettingsName), EncodeSettings(next));
+    state.settings = std::make_shared<const Settings>(std::move(next));
+  }
   void Take(const KeyspaceOutcome& outcome) {
     if (outcome.kind == KeyspaceOutcome::Kind::kDone) {
       std::string value;
@@ -305,6 +323,11 @@ std::uint64_t IdIn(std::string_view name, std::string_view prefix) {
 // Takes one stored key in. Returns false for a key or value that no version of ours has written.
 bool LoadPair(std::string_view name, std::string_view value, State* state) {
   if (const std::optional<bool> taken = state->values.Load(name, value)) return *taken;
+  if (name == kSettingsName) {
+    const Result<Settings> settings = DecodeSettings(value);
+    if (settings.ok()) state->settings = std::make_shared<const Settings>(settings.value());
+    return settings.ok();
+  }
   codec::Reader reader(value);
   if (name == kNextId) {
     state->next_id = reader.Varint();
@@ -355,6 +378,12 @@ SetServiceSafePoint GetServiceSafePoint(codec::Reader& reader) {
   set.point.expires_at = reader.Varint();
   set.now_seconds = reader.Varint();
   return set;
+}
+
+PutSetting GetPutSetting(codec::Reader& reader) {
+  return {.revision = reader.Varint(),
+          .name = std::string(reader.Bytes()),
+          .value = GetOptional(reader)};
 }
 
 }  // namespace
@@ -415,6 +444,7 @@ Result<Command> DecodeCommand(std::string_view bytes) {
       break;
     }
     case CommandKind::kSetReplicas: command = SetReplicas{reader.Varint()}; break;
+    case CommandKind::kPutSetting: command = GetPutSetting(reader); break;
     case CommandKind::kValues: {
       RUTILE_ASSIGN_OR_RETURN(command, DecodeValueCommand(reader.rest()));
       return command;
@@ -435,6 +465,7 @@ std::uint64_t ClusterVersionFor(std::string_view bytes) {
     case CommandKind::kAddStore:
     case CommandKind::kSetStoreState:
     case CommandKind::kSetReplicas: return cluster_version::kMoves;
+    case CommandKind::kPutSetting: return cluster_version::kSettings;
     case CommandKind::kValues: return cluster_version::kSplits;
     default: return cluster_version::kFirst;
   }

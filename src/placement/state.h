@@ -17,6 +17,7 @@
 #include "placement/cluster_version.h"
 #include "placement/keyspace.h"
 #include "placement/picture.h"
+#include "placement/settings.h"
 #include "placement/value_commands.h"
 #include "placement/values.h"
 #include "store/state_machine.h"
@@ -81,6 +82,7 @@ struct State {
   std::map<RegionId, Move> moves = {};
   std::map<StoreId, StoreState> store_states = {};  // Without those that just serve.
   std::uint64_t replicas = 0;  // That a region should have; zero: nobody has said it yet.
+  std::shared_ptr<const Settings> settings = std::make_shared<const Settings>();
 
   StoreState StateOf(StoreId store) const {
     const auto found = store_states.find(store);
@@ -152,11 +154,16 @@ struct SetStoreState {
 struct SetReplicas {
   std::uint64_t count = 0;
 };
-using Command =
-    std::variant<PutStore, AllocateIds, RaiseTimestampBound, RaiseGcSafePoint, SetServiceSafePoint,
-                 PutValue, CompareAndPutValue, CreateKeyspace, SetKeyspaceState,
-                 RaiseClusterVersion, BeginMove, EndMove, AddStore, SetStoreState, SetReplicas,
-                 ValueCommand>;  // Result of the last: EncodeValueOutcome.
+struct PutSetting {  // If the settings still have that revision. Result: "1" if so, else "0".
+  std::uint64_t revision = 0;
+  std::string name = {};
+  std::optional<std::string> value = {};  // Nothing: delete.
+};
+using Command = std::variant<PutStore, AllocateIds, RaiseTimestampBound, RaiseGcSafePoint,
+                             SetServiceSafePoint, PutValue, CompareAndPutValue, CreateKeyspace,
+                             SetKeyspaceState, RaiseClusterVersion, BeginMove, EndMove, AddStore,
+                             SetStoreState, SetReplicas, PutSetting,
+                             ValueCommand>;  // Result of the last: EncodeValueOutcome.
 
 std::string EncodeCommand(const Command& command);
 Result<Command> DecodeCommand(std::string_view bytes);

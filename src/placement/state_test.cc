@@ -53,6 +53,34 @@ TEST(PlacementState, CommandsSurviveEncoding) {
   EXPECT_FALSE(DecodeCommand(EncodeCommand(AllocateIds{7}) + "x").ok());
 }
 
+TEST(PlacementState, ASettingChangesOnlyForWhoHasSeenTheLastChange) {
+  const PutSetting first{.revision = 0, .name = "a", .value = "b"};
+  EXPECT_EQ(std::string("\x10\x00\x01"
+                        "a\x01\x01"
+                        "b",
+                        7),
+            EncodeCommand(first));
+  EXPECT_EQ(cluster_version::kSettings, ClusterVersionFor(EncodeCommand(first)));
+  StateMachine machine;
+  EXPECT_EQ("1", Apply(machine, first));
+  EXPECT_EQ(
+      "\x01\x01"
+      "a\x01"
+      "b",
+      EncodeSettings(*machine.View()->settings));
+  EXPECT_EQ(*machine.View()->settings, DecodeSettings("\x01\x01"
+                                                      "a\x01"
+                                                      "b")
+                                           .value());
+
+  Batch batch;
+  EXPECT_TRUE(machine.Apply({}, EncodeCommand(PutSetting{.name = "a"}), batch).ok());
+  EXPECT_TRUE(batch.changes().empty());
+  EXPECT_EQ("b", machine.View()->settings->Find("a"));
+  EXPECT_EQ("1", Apply(machine, PutSetting{.revision = 1, .name = "a"}));
+  EXPECT_EQ((Settings{.revision = 2}), *machine.View()->settings);
+}
+
 TEST(PlacementState, IdsAreGivenOnce) {
   StateMachine machine;
   EXPECT_EQ(Apply(machine, AllocateIds{10}), "1000");

@@ -31,15 +31,17 @@ rutile_library(rpc_services
           services/etcd_lease.cc services/etcd_service.cc services/etcd_watch.cc services/keyspace_calls.cc
           services/meta_storage_calls.cc services/methods.cc services/placement_service.cc
           services/query_region.cc services/raw_service.cc services/safe_point_calls.cc services/served.cc
+          services/slow_requests.cc
           services/store_service.cc services/tso_stream.cc services/txn_errors.cc services/txn_requests.cc
           services/txn_safe_point.cc services/txn_service.cc services/value_stream.cc
   DEPS base codec env mvcc txn store kv placement proto rpc_seam)
 
 rutile_library(rpc
-  SOURCES cluster_page.cc connection_limit.cc forwarder.cc garbage_report.cc h2_server.cc health.cc http_status.cc listener.cc
+  SOURCES access_calls.cc backup_calls.cc guard.cc
+          cluster_page.cc connection_limit.cc forwarder.cc garbage_report.cc h2_server.cc health.cc http_status.cc listener.cc
           membership_calls.cc node_changes.cc node_metrics.cc node_service.cc page_frame.cc pd_json.cc pd_routes.cc
           peer_transport.cc server_connection.cc split_calls.cc status_page.cc
-  DEPS base codec env raft wal engine store kv placement client node proto rpc_seam rpc_services rpc_wire
+  DEPS base codec env crypto pairs raft wal engine store kv placement client access node proto rpc_seam rpc_services rpc_wire
   LIBS ${HTTPLIB} Nghttp2::nghttp2 nlohmann_json::nlohmann_json)
 
 rutile_test(rpc

@@ -113,9 +113,9 @@ class Forwarder::Link final : public H2Connection {
 };
 
 void Forwarder::Pass(const std::string& node, const std::string& path, Duration timeout,
-                     const std::shared_ptr<ForwardedCall>& call) {
-  const auto begin = [node, path, timeout, call](Link& link) {
-    link.Request(node, path, timeout, call);
+                     const Metadata& metadata, const std::shared_ptr<ForwardedCall>& call) {
+  const auto begin = [node, path, timeout, metadata, call](Link& link) {
+    link.Request(node, path, timeout, metadata, call);
     call->Begin();
   };
   const std::shared_ptr<Link> known = ways_[node].link.lock();

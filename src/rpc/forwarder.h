@@ -63,7 +63,7 @@ class Forwarder {
 
   // Makes the call `path` at `node`.
   void Pass(const std::string& node, const std::string& path, Duration timeout,
-            const std::shared_ptr<ForwardedCall>& call);
+            const Metadata& metadata, const std::shared_ptr<ForwardedCall>& call);
   // Ends the connections, and refuses more.
   void Close();
 

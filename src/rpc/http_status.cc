@@ -125,6 +125,21 @@ void AnswerStatus(node::Node& node, bool is_brief, httplib::Response& response) 
   response.set_content(*json, "application/json");
 }
 
+void AnswerProfile(const HttpExtras::Profile& profile, const httplib::Request& request,
+                   httplib::Response& response) {
+  constexpr int kLongest = 300;
+  const int seconds =
+      request.has_param("seconds") ? std::atoi(request.get_param_value("seconds").c_str()) : 10;
+  if (seconds < 1 || seconds > kLongest) {
+    response.status = 400;
+    return response.set_content("seconds: give 1 to " + std::to_string(kLongest) + "\n", kText);
+  }
+  const Result<std::string> taken = profile(Seconds(seconds));
+  if (taken.ok()) return response.set_content(taken.value(), "application/octet-stream");
+  response.status = 503;
+  response.set_content(std::string(taken.status().message()) + "\n", kText);
+}
+
 // What programs ask of a store before they choose their client's API version.
 std::string ConfigJson(const node::Node& node) {
   const bool is_v2 = node.identity().api == codec::ApiVersion::kV2;
@@ -137,11 +152,14 @@ std::string ConfigJson(const node::Node& node) {
 class HttpStatusServer::Impl {
  public:
   Impl(node::Node& node, std::function<bool()> serving, std::function<std::string()> more_metrics,
-       bool is_encrypted)
+       bool is_encrypted, HttpExtras extras)
       : node_(node), serving_(std::move(serving)), more_metrics_(std::move(more_metrics)) {
     Configure();
     AddPages();
-    pd_routes_ = AddPdRoutes(server_, node_, is_encrypted);
+    for (auto& [name, profile] : extras.profiles) {
+      server_.Get("/debug/pprof/" + name, std::bind_front(AnswerProfile, std::move(profile)));
+    }
+    pd_routes_ = AddPdRoutes(server_, node_, is_encrypted, std::move(extras.is_guarded));
   }
   ~Impl() {
     server_.stop();
@@ -237,9 +255,9 @@ HttpStatusServer::~HttpStatusServer() = default;
 
 Result<std::unique_ptr<HttpStatusServer>> HttpStatusServer::Start(
     const std::string& listen, node::Node& node, std::function<bool()> serving,
-    std::function<std::string()> more_metrics, bool is_encrypted) {
-  auto impl =
-      std::make_unique<Impl>(node, std::move(serving), std::move(more_metrics), is_encrypted);
+    std::function<std::string()> more_metrics, bool is_encrypted, HttpExtras extras) {
+  auto impl = std::make_unique<Impl>(node, std::move(serving), std::move(more_metrics),
+                                     is_encrypted, std::move(extras));
   RUTILE_RETURN_IF_ERROR(impl->Listen(listen));
   return std::unique_ptr<HttpStatusServer>(new HttpStatusServer(std::move(impl)));
 }

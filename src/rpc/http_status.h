@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <string>
 
@@ -9,6 +10,15 @@
 #include "node/node.h"
 
 namespace rutile::rpc {
+
+// What a process adds to the pages of its node.
+struct HttpExtras {
+  // Takes one over so much time, and blocks meanwhile.
+  using Profile = std::function<Result<std::string>(Duration)>;
+
+  std::function<bool()> is_guarded = [] { return false; };  // Access control is on.
+  std::map<std::string, Profile> profiles = {};             // By name.
+};
 
 // The state of a node over HTTP, for people and monitors; docs/operations/status.md:
 //
@@ -19,6 +29,7 @@ namespace rutile::rpc {
 //   /cluster  all nodes, and what is being moved, as JSON
 //   /pd/...   what tools ask of TiKV's placement driver (AddPdRoutes)
 //   /config   settings that clients of TiKV look for: storage.api-version, storage.enable-ttl
+//   /debug/pprof/NAME?seconds=N  a profile
 //   /livez    200: the process answers
 //   /readyz   200 while it serves clients, else 503
 //
@@ -31,7 +42,8 @@ class HttpStatusServer {
   // connections are.
   static Result<std::unique_ptr<HttpStatusServer>> Start(
       const std::string& listen, node::Node& node, std::function<bool()> serving,
-      std::function<std::string()> more_metrics = nullptr, bool is_encrypted = false);
+      std::function<std::string()> more_metrics = nullptr, bool is_encrypted = false,
+      HttpExtras extras = {});
   // Answers what is under way, which may take seconds when the node is stuck.
   ~HttpStatusServer();
   HttpStatusServer(const HttpStatusServer&) = delete;

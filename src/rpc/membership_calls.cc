@@ -22,7 +22,7 @@ using placement::Placement;
 constexpr std::int64_t kClocksApartMs = 1000;
 
 template <class Response>
-void Refuse(const Status& status, Response* out) {
+void RefuseChange(const Status& status, Response* out) {
   out->set_error(std::string(status.message()));
   out->set_try_again(status.code() == Code::kUnavailable);
 }
@@ -121,7 +121,7 @@ class JoinCall : public std::enable_shared_from_this<JoinCall> {
   }
 
   void Fail(const Status& status) {
-    Refuse(status, response_);
+    RefuseChange(status, response_);
     done_();
   }
   void End(const std::string& error) {
@@ -155,7 +155,7 @@ class JoinCall : public std::enable_shared_from_this<JoinCall> {
 template <class Response>
 auto Answering(Response* response, Done done) {
   return [response, done = std::move(done)](const Status& status) mutable {
-    if (!status.ok()) Refuse(status, response);
+    if (!status.ok()) RefuseChange(status, response);
     done();
   };
 }

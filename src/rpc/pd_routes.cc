@@ -61,8 +61,11 @@ void Refuse(int status, std::string_view why, Response* response) {
 
 class PdRoutes {
  public:
-  PdRoutes(node::Node& node, bool is_encrypted)
-      : node_(node), placement_(node.placement()), is_encrypted_(is_encrypted) {}
+  PdRoutes(node::Node& node, bool is_encrypted, std::function<bool()> is_guarded)
+      : node_(node),
+        placement_(node.placement()),
+        is_encrypted_(is_encrypted),
+        is_guarded_(std::move(is_guarded)) {}
 
   void AddTo(httplib::Server& server) {
     AddMembers(server);
@@ -81,8 +84,9 @@ class PdRoutes {
   }
   httplib::Server::Handler Change(Handler handler) const {
     return [this, handler = std::move(handler)](const Request& request, Response& response) {
-      if (is_encrypted_) {
-        return Refuse(403, "over HTTP nobody shows a certificate: use `rutile node`", &response);
+      if (is_encrypted_ || is_guarded_()) {
+        return Refuse(403, "over HTTP nobody shows a certificate or token: use `rutile node`",
+                      &response);
       }
       // A page from elsewhere, in the browser of somebody who can reach the node.
       if (request.has_header("Origin")) return Refuse(403, "no changes from pages", &response);
@@ -276,12 +280,14 @@ class PdRoutes {
   node::Node& node_;
   placement::Placement& placement_;
   const bool is_encrypted_;
+  const std::function<bool()> is_guarded_;
 };
 
 }  // namespace
 
-std::shared_ptr<void> AddPdRoutes(httplib::Server& server, node::Node& node, bool is_encrypted) {
-  auto routes = std::make_shared<PdRoutes>(node, is_encrypted);
+std::shared_ptr<void> AddPdRoutes(httplib::Server& server, node::Node& node, bool is_encrypted,
+                                  std::function<bool()> is_guarded) {
+  auto routes = std::make_shared<PdRoutes>(node, is_encrypted, std::move(is_guarded));
   routes->AddTo(server);
   return routes;
 }

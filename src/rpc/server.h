@@ -13,7 +13,9 @@
 
 namespace rutile::rpc {
 
+class Guard;
 class ServerMetrics;
+class SlowRequests;
 
 // Of calls that clients send to one node and mean for another, which they cannot reach.
 struct ForwardOptions {
@@ -49,7 +51,10 @@ struct ServerOptions {
   ForwardOptions forward = {};
   // Gets lines for people, on any thread; may be null.
   std::function<void(std::string_view)> log = {};
-  ServerMetrics* metrics = nullptr;  // Outlives the server; may be null.
+  // These outlive the server and what it has begun, and may be null.
+  ServerMetrics* metrics = nullptr;
+  Guard* guard = nullptr;
+  SlowRequests* slow = nullptr;
 };
 
 // A server that is listening.

@@ -9,6 +9,8 @@
 
 #include "base/mutex.h"
 #include "env/posix/posix_clock.h"
+#include "rpc/guard.h"
+#include "rpc/services/slow_requests.h"
 #include "rpc/wire/grpc_framing.h"
 #include "rpc/wire/h2_sender.h"
 
@@ -20,6 +22,12 @@ namespace {
 constexpr Duration kSilenceOfNodes = Seconds(5);
 // What nodes and their operators ask.
 constexpr std::string_view kNodeCalls = "/rutile.";
+constexpr std::string_view kStoreCalls = "/tikvpb.Tikv/";
+
+// With gRPC's UNAUTHENTICATED or PERMISSION_DENIED.
+void Deny(H2Stream& stream, const Caller::Denial& denial) {
+  stream.EndWithCode(denial.is_unknown ? "16" : "7", PercentEncode(denial.why));
+}
 
 Status Decode(std::string_view bytes, Message* message) {
   if (message->ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) return Status();
@@ -31,23 +39,40 @@ Status Decode(std::string_view bytes, Message* message) {
 class UnaryCall final : public Done::Call, public std::enable_shared_from_this<UnaryCall> {
  public:
   // NOLINTNEXTLINE(cppcoreguidelines-pro-type-member-init): block_ is the arena's to fill.
-  UnaryCall(H2Stream& stream, posix::EventLoop& loop, OpenCalls& open)
-      : stream_(&stream), loop_(loop), open_(&open) {}
+  UnaryCall(H2Stream& stream, posix::EventLoop& loop, ServerShared& shared,
+            std::shared_ptr<const Caller> caller)
+      : stream_(&stream),
+        loop_(loop),
+        open_(&shared.calls),
+        slow_(shared.options.slow),
+        caller_(std::move(caller)) {}
 
   // Owner. `bytes` is the request; the client waits for so long, or, when that is 0, for ever.
-  void Run(const Methods::Unary& method, std::string_view bytes, Duration timeout) {
+  void Run(const std::string& path, const Methods::Unary& method, std::string_view bytes,
+           Duration timeout) {
     Message* request = method.request->New(&arena_);
     if (Status status = Decode(bytes, request); !status.ok()) return stream_->EndWithStatus(status);
+    if (const auto denial = caller_ ? caller_->Admit(path, request) : std::nullopt) {
+      return Deny(*stream_, *denial);
+    }
     if (timeout > Duration() && method.limit_time != nullptr) method.limit_time(request, timeout);
     response_ = method.response->New(&arena_);
     open_->Add();
     has_begun_ = true;
     self_ = shared_from_this();
+    if (slow_ != nullptr && path.starts_with(kStoreCalls)) {
+      trace_ = slow_->Begin();
+      name_ = path.substr(kStoreCalls.size());
+    }
+    const RequestTrace::Scope scope(trace_);
     method.handle(*request, response_, Done(this));
   }
 
+  std::shared_ptr<const Caller> caller() const override { return caller_; }
+
   void Complete(Status status) override {
     const std::shared_ptr<UnaryCall> stay = std::move(self_);
+    if (trace_) slow_->End(*trace_, name_);
     if (status.ok()) status = AppendFramed(*response_, &answer_);
     // Not twice until the client has it.
     if (answer_.size() > kLargeAnswer) arena_.Reset();
@@ -94,6 +119,10 @@ class UnaryCall final : public Done::Call, public std::enable_shared_from_this<U
   H2Stream* stream_;  // Owner. Null once closed.
   posix::EventLoop& loop_;
   OpenCalls* const open_;
+  SlowRequests* const slow_;
+  const std::shared_ptr<const Caller> caller_;
+  std::shared_ptr<RequestTrace> trace_;
+  std::string name_;                 // Of the call, if it is timed.
   std::shared_ptr<UnaryCall> self_;  // Of the duty to answer.
   Mutex mutex_;
   bool closed_ GUARDED_BY(mutex_) = false;
@@ -111,12 +140,16 @@ constexpr std::size_t kWholeBytes = std::size_t{1} << 20;
 // A stream of messages that is open.
 struct OpenStream {
   // NOLINTNEXTLINE(cppcoreguidelines-pro-type-member-init): block is the arena's to fill.
-  OpenStream(const Methods::Stream& method_in, posix::EventLoop& loop, std::size_t limit)
-      : method(method_in), sender(std::make_shared<H2Sender>(loop, limit)) {}
+  OpenStream(const Methods::Stream& method_in, posix::EventLoop& loop, std::size_t limit,
+             const std::shared_ptr<const Caller>& caller_in)
+      : method(method_in),
+        caller(caller_in),
+        sender(std::make_shared<H2Sender>(loop, limit, caller)) {}
 
   static constexpr std::size_t kArenaBytes = 4096;
 
   const Methods::Stream& method;
+  const std::shared_ptr<const Caller> caller;  // Null: nobody is asked for rights.
   const std::shared_ptr<H2Sender> sender;
   std::unique_ptr<StreamHandler> handler = {};
   PartTaker* parts = nullptr;  // The handler's, if it has one.
@@ -162,7 +195,17 @@ class ServerStream final : public H2Stream {
       is_readable_ = CanUnfold(value);
     } else if (name == "tikv-forwarded-host" || name == "pd-forwarded-host") {
       meant_for_ = value;
+    } else if (name == kAuthorization && value.starts_with(kBearer)) {
+      credentials_.token = value.substr(kBearer.size());
+    } else if (name == kOnBehalfOf) {
+      credentials_.on_behalf_of = value;
     }
+  }
+
+  Credentials TakeCredentials() {
+    credentials_.peer = connection_.peer();
+    credentials_.certificate = connection_.certified_name();
+    return std::move(credentials_);
   }
 
   void OnHeaders() override {
@@ -196,7 +239,10 @@ class ServerStream final : public H2Stream {
 
   void PassOn(const std::string& node) {
     forwarded_ = std::make_shared<ForwardedCall>(weak_from_this());
-    connection_.forwarder().Pass(node, path_, timeout_, forwarded_);
+    Guard* const guard = shared_.options.guard;
+    connection_.forwarder().Pass(node, path_, timeout_,
+                                 guard == nullptr ? Metadata() : guard->PassedOn(TakeCredentials()),
+                                 forwarded_);
   }
   bool TakeRaw(std::string_view bytes) override {
     if (forwarded_ == nullptr) return false;
@@ -205,9 +251,16 @@ class ServerStream final : public H2Stream {
   }
 
   void OpenStreamOf(const Methods::Stream& method) {
+    // Also while access control is off: a stream may live to see it on.
+    Guard* const guard = shared_.options.guard;
+    const auto caller = guard == nullptr ? nullptr : guard->CallerOf(TakeCredentials());
+    if (const auto denial = caller ? caller->Admit(path_, nullptr) : std::nullopt) {
+      refused_ = true;
+      return Deny(*this, *denial);
+    }
     StartResponse();
     stream_ = std::make_unique<OpenStream>(method, connection_.loop(),
-                                           shared_.options.stream_limit_bytes);
+                                           shared_.options.stream_limit_bytes, caller);
     stream_->sender->Open(weak_from_this(), [this](const Status& status) {
       stream_->closed = status;
       EndWithStatus(status);
@@ -238,8 +291,12 @@ class ServerStream final : public H2Stream {
   }
 
   void Run(std::string_view request) {
-    unary_ = std::make_shared<UnaryCall>(*this, connection_.loop(), shared_.calls);
-    unary_->Run(std::get<Methods::Unary>(*method_), request, timeout_);
+    Guard* const guard = shared_.options.guard;
+    const bool is_guarded =
+        guard != nullptr && (guard->mode() != AccessControl::kOff || !credentials_.token.empty());
+    unary_ = std::make_shared<UnaryCall>(*this, connection_.loop(), shared_,
+                                         is_guarded ? guard->CallerOf(TakeCredentials()) : nullptr);
+    unary_->Run(path_, std::get<Methods::Unary>(*method_), request, timeout_);
   }
 
   void OnPart(std::string_view fields) override {
@@ -255,6 +312,11 @@ class ServerStream final : public H2Stream {
   }
   template <class Take>
   void TakeFields(std::string_view bytes, const Take& take) {
+    // Who takes parts asks for each of them.
+    const bool asks = stream_->caller != nullptr && stream_->parts == nullptr;
+    if (const auto denial = asks ? stream_->caller->Admit(path_, nullptr) : std::nullopt) {
+      return OnBadMessage(Status(Code::kFailedPrecondition, denial->why));
+    }
     Message* message = stream_->method.received->New(&stream_->arena);
     if (Status decoded = Decode(bytes, message); !decoded.ok()) return OnBadMessage(decoded);
     take(*message);
@@ -335,6 +397,7 @@ class ServerStream final : public H2Stream {
   QuotaCharge put_off_charge_;
   const Methods::Method* method_ = nullptr;
   std::string meant_for_;  // The address of a node, as the client knows it; empty: this one.
+  Credentials credentials_;
   // What it is, one of these.
   std::shared_ptr<UnaryCall> unary_;
   std::unique_ptr<OpenStream> stream_;

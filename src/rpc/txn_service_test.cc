@@ -400,6 +400,24 @@ TEST_F(TxnServiceTest, AResolveWithoutKeysFindsThem) {
   EXPECT_EQ(Get(Key("c"), commit).value(), "of " + Key("c"));
 }
 
+TEST_F(TxnServiceTest, AResolveWithoutKeysLeavesThoseOfOtherUsersAlone) {
+  class ReaderOfB final : public Caller {
+    std::optional<Denial> Admit(std::string_view /*method*/,
+                                const google::protobuf::MessageLite* /*request*/) const override {
+      return std::nullopt;
+    }
+    bool MayRead(std::string_view key) const override { return key.ends_with('b'); }
+  };
+  const std::uint64_t start = Now();
+  Lock({Key("a"), Key("b")}, start);
+  kvrpcpb::ResolveLockRequest resolve;
+  resolve.set_start_version(start);
+  EXPECT_FALSE(Call(&TxnService::ResolveLock, resolve, std::make_shared<ReaderOfB>()).has_error());
+  EXPECT_EQ(Get(Key("a"), Now()).error().locked().lock_version(), start);
+  EXPECT_TRUE(Get(Key("b"), Now()).not_found());
+  EXPECT_FALSE(Call(&TxnService::ResolveLock, resolve).has_error());
+}
+
 TEST_F(TxnServiceTest, ACommitBelowWhatReadersWerePromisedIsTooEarly) {
   const std::string key = Key("k");
   const std::uint64_t start = Now(), reader = Now();

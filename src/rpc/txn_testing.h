@@ -33,15 +33,18 @@ class TxnServiceFixture : public ::testing::Test {
   }
   void SetUp() override { test_ = ::testing::UnitTest::GetInstance()->current_test_info()->name(); }
 
-  template <class Request, class Response>
-  static Response Call(void (TxnService::*call)(const Request&, Response*, TxnService::Finished),
-                       Request request) {
+  // Some calls take the caller, too: by default none.
+  template <class Request, class Response, class... Who>
+  static Response Call(void (TxnService::*call)(const Request&, Response*, TxnService::Finished,
+                                                Who...),
+                       Request request, const std::shared_ptr<const Caller>& caller = nullptr) {
     if (request.context().region_id() == 0) {
       request.mutable_context()->set_region_id(store::kFirstUserRegion.value());
     }
     Response response;
     std::promise<void> finished;
-    (service_->*call)(request, &response, [&finished] { finished.set_value(); });
+    (service_->*call)(
+        request, &response, [&finished] { finished.set_value(); }, Who(caller)...);
     finished.get_future().wait();
     return response;
   }

@@ -10,6 +10,7 @@
 #include "base/ids.h"
 #include "base/log_slice.h"
 #include "base/mutex.h"
+#include "base/request_trace.h"
 #include "base/status.h"
 #include "base/task.h"
 #include "base/time.h"
@@ -35,6 +36,7 @@ struct Proposal {
   Admitted admitted = {};
   Instant since = {};
   Task on_office_lost = {};  // See Store::Write().
+  std::shared_ptr<RequestTrace> trace = {};
 };
 
 // Applies committed entries of one region to the engine, in order, on the region's apply executor.

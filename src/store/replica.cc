@@ -397,7 +397,8 @@ void Replica::FlushWrites() {
         parts_.log_memory.Keep(std::move(request.payload), std::move(request.admitted.log_memory)));
     accepted.push_back({.done = std::move(request.done),
                         .admitted = std::move(request.admitted),
-                        .on_office_lost = std::move(request.on_office_lost)});
+                        .on_office_lost = std::move(request.on_office_lost),
+                        .trace = std::move(request.trace)});
   }
   if (payloads.empty()) return;
 
@@ -410,6 +411,7 @@ void Replica::FlushWrites() {
     for (Proposal& proposal : accepted) {
       proposal.id = id;
       proposal.since = now;
+      if (proposal.trace) proposal.trace->Enter(RequestTrace::Stage::kReplicate, now);
       proposals_.Push(std::move(proposal));
       id.index = id.index.Next();
     }
@@ -610,6 +612,7 @@ void Replica::HandOut(LogSlice committed) {
     const Instant now = parts_.clock.Now();
     for (const Proposal& proposal : proposals) {
       parts_.log_metrics.commit_time.Observe(now - proposal.since);
+      if (proposal.trace) proposal.trace->Enter(RequestTrace::Stage::kApply, now);
     }
   }
   apply_.PushEntries(std::move(committed), std::move(proposals));

@@ -1,11 +1,13 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
 
 #include "base/ids.h"
+#include "base/request_trace.h"
 #include "base/task.h"
 #include "store/admission.h"
 #include "store/member_change.h"
@@ -28,6 +30,7 @@ struct WriteRequest {
   WriteDone done = {};
   // Once, before `done`: see Store::Write().
   Task on_office_lost = {};
+  std::shared_ptr<RequestTrace> trace = {};
   Admitted admitted = {};  // By the replica.
 };
 

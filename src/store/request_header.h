@@ -1,8 +1,10 @@
 #pragma once
 
+#include <memory>
 #include <optional>
 
 #include "base/ids.h"
+#include "base/request_trace.h"
 #include "base/time.h"
 #include "store/priority.h"
 #include "store/region.h"
@@ -28,6 +30,7 @@ struct RequestHeader {
   // Transactional calls: for how long from its arrival the request may wait; zero: for as long as
   // it takes. Of all reads: how long they may go on once they have begun.
   Duration time_limit = {};
+  std::shared_ptr<RequestTrace> trace = {};  // Null: nobody times it.
 };
 
 }  // namespace rutile::store

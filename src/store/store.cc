@@ -185,13 +185,15 @@ void Store::WritePayload(const RequestHeader& header, std::string payload, Write
   const std::shared_ptr<Replica> replica = Find(header.region);
   if (replica == nullptr) return done(RegionError(RegionNotFound{header.region}));
   CountRequest(*replica);
+  if (header.trace) header.trace->Enter(RequestTrace::Stage::kQueue, parts_.clock.Now());
   replica->Write({.payload = std::move(payload),
                   .epoch = header.epoch,
                   .peer = header.peer,
                   .term = header.term,
                   .priority = header.priority,
                   .done = std::move(done),
-                  .on_office_lost = std::move(on_office_lost)});
+                  .on_office_lost = std::move(on_office_lost),
+                  .trace = header.trace});
 }
 
 std::optional<GateState> Store::Gate(RegionId region) const {

@@ -123,6 +123,7 @@ bool Store::LeaseHolds(const GateState& gate, Term ready) const {
 
 void Store::ServeRead(Replica& replica, const RequestHeader& header, Reader reader,
                       std::string question) {
+  if (header.trace) header.trace->Enter(RequestTrace::Stage::kLease, parts_.clock.Now());
   ReadRequest request{.epoch = header.epoch,
                       .peer = header.peer,
                       .from_follower = header.from_follower,
@@ -149,6 +150,7 @@ void Store::ServeRead(Replica& replica, const RequestHeader& header, Reader read
 
 void Store::ServeConfirmed(ConfirmedRead read, Reader reader) {
   const RequestHeader& header = read.header;
+  if (header.trace) header.trace->Enter(RequestTrace::Stage::kWork, parts_.clock.Now());
   const std::shared_ptr<Replica> replica = read.asked.lock();
   if (replica == nullptr) {
     const RegionError error = RegionNotFound{header.region};

@@ -14,6 +14,7 @@ import subprocess
 import tempfile
 import time
 import unittest
+import urllib.request
 
 # Of anything that must happen: no test asserts how fast a machine is.
 PATIENCE_SECONDS = 120
@@ -59,6 +60,13 @@ def run(*arguments, at=None, stdin='', timeout=PATIENCE_SECONDS):
         environment['RUTILE_ENDPOINTS'] = at
     return subprocess.run([binary, *arguments], capture_output=True, text=True, env=environment,
                           input=stdin, timeout=timeout)
+
+
+def page(port, path):
+    """What a node's status port answers."""
+    direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+    with direct.open(f'http://127.0.0.1:{port}{path}', timeout=PATIENCE_SECONDS) as answer:
+        return answer.read()
 
 
 def crc32c(data):
@@ -175,6 +183,17 @@ class ClusterTest(unittest.TestCase):
         members = ','.join(f'{name}=127.0.0.1:{port}' for name, port in ports.items())
         return [self.node(name, '--cluster', members, *flags, name=name, port=ports[name])
                 for name in names]
+
+    def serving_cluster(self, *flags, **named):
+        nodes = [node.start() for node in self.cluster(*flags, **named)]
+        return [node.await_listening() for node in nodes]
+
+    def file(self, name, text):
+        """Writes it in one step, and returns its path."""
+        with open(self.path(name + '.new'), 'w', encoding='utf-8') as file:
+            file.write(text)
+        os.replace(self.path(name + '.new'), self.path(name))
+        return self.path(name)
 
     def refused(self, *flags, data='data', listen=None):
         """The outcome of a `serve` that must not come up."""

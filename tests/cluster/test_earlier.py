@@ -1,4 +1,4 @@
-"""Directories that released versions wrote open, whole: those of tests/cluster/earlier, named for the
+"""Directories and backups that earlier versions wrote open, whole: those of tests/cluster/earlier, named for the
 commit of the program that wrote them.
 
     RUTILE=PROGRAM tests/cluster/test_earlier.py COMMIT      writes those of another version
@@ -17,7 +17,7 @@ ROWS = [f'row{i:03}' for i in range(200)]
 GONE = set(ROWS[50:80]) | {ROWS[7]}
 
 
-def write(at, flags):
+def write(at, flags, backups=None):
     def ok(*command, stdin=''):
         result = run(*command, *flags, at=at, stdin=stdin)
         if result.returncode:
@@ -28,11 +28,17 @@ def write(at, flags):
         assert result.returncode == 0, result.stderr
     ok('batch-put', '-', stdin=''.join(f'{row}\tfirst\n' for row in ROWS))
     ok('batch-put', '-', stdin=''.join(f'{row}\tvalue of {row}\n' for row in ROWS))
+    if backups:
+        ok('backup', 'create', backups)
     ok('delete', ROWS[7])
     ok('delete-range', ROWS[50], ROWS[80])
     ok('put', 'lives', 'long', '--ttl', '4000000000')
     ok('txn', stdin='put t-account 1\nput t-gone 1\n')
+    if backups:
+        ok('backup', 'create', backups)
     ok('txn', stdin='begin pessimistic\nlock t-account\nput t-account 2\ndelete t-gone\ncommit\n')
+    if backups:
+        ok('backup', 'archive', backups, '--once')
 
 
 class Earlier(ClusterTest):
@@ -41,11 +47,15 @@ class Earlier(ClusterTest):
         self.assertTrue(found)
         for packed in found:
             kind, name = packed.name.removesuffix('.tar.xz'), f'{packed.parent.name}-{packed.name}'
-            flags = ['--keyspace', 'shop'] if KINDS[kind] else []
+            flags = ['--keyspace', 'shop'] if kind == 'keyspace' else []
             with self.subTest(name):
                 with tarfile.open(packed) as tar:
                     tar.extractall(self.path(name))
-                node = self.node(f'{name}/data', *KINDS[kind], port=PORT).start().await_listening()
+                if kind == 'backup':
+                    node = self.serving(f'{name}/restored')
+                    self.assert_ok(run('backup', 'restore', self.path(f'{name}/data'), '--at', 'latest', at=node.address))
+                else:
+                    node = self.serving(f'{name}/data', *KINDS[kind], port=PORT)
                 rows = ''.join(f'{row}\tvalue of {row}\n' for row in ROWS if row not in GONE)
                 self.assert_ok(run('scan', 'row', 'rox', '--limit', '1000', *flags, at=node.address), rows)
                 self.assert_ok(run('get', 'lives', *flags, at=node.address), 'long\n')
@@ -60,8 +70,10 @@ def main(commit):
     (EARLIER / commit).mkdir(parents=True)
     for kind, serve in KINDS.items():
         node = test.node(kind, *serve, port=PORT).start().await_listening()
-        write(node.address, ['--keyspace', 'shop'] if serve else [])
+        write(node.address, ['--keyspace', 'shop'] if kind == 'keyspace' else [],
+              backups=test.path('backup') if kind == 'plain' else None)
         node.kill()
+    for kind in (*KINDS, 'backup'):
         with tarfile.open(EARLIER / commit / f'{kind}.tar.xz', 'w:xz') as tar:
             tar.add(test.path(kind), 'data')
     test.doCleanups()

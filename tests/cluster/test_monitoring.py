@@ -6,9 +6,8 @@ import shutil
 import subprocess
 import urllib.error
 import urllib.parse
-import urllib.request
 
-from harness import ClusterTest, endpoints, free_port, run, wait_until
+from harness import ClusterTest, endpoints, free_port, page, run, wait_until
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 RULES = ROOT / 'packaging/monitoring/alerts.yml'
@@ -37,13 +36,12 @@ TROUBLE = {
     'RutileReplicaPoisoned': {'rutile_poisoned_replicas': '1x150'},
     'RutileReplicaImpaired': {'rutile_impaired_replicas': '1x150'},
     'RutileGarbageStays': {'rutile_gc_rounds_total{outcome="failed"}': '0+0.1x150'},
+    'RutileCertificateExpires': {'rutile_certificate_expiry_timestamp_seconds': '100000x150'},
 }
 
 
 def fetch(port, path):
-    direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-    with direct.open(f'http://127.0.0.1:{port}{path}') as answer:
-        return answer.read().decode()
+    return page(port, path).decode()
 
 
 def ask_prometheus(port, query):

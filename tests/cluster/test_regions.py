@@ -9,11 +9,6 @@ from harness import ClusterTest, endpoints, run, wait_until
 MANY = 25
 
 
-def split_at(address, keys):
-    request = wire.message(*[(2, key.encode()) for key in keys])
-    wait_until('a split', lambda: wire.fields(wire.call(address, '/pdpb.PD/SplitRegions', request)).get(2) == [100])
-
-
 class Regions(ClusterTest):
     def setUp(self):
         super().setUp()
@@ -55,7 +50,7 @@ class Regions(ClusterTest):
         self.assert_ok(run('scan', '--limit', '5000', at=small.address), rows)
 
     def test_a_node_with_thousands_lists_only_what_is_asked_for(self):
-        split_at(self.at, [f'k{i:04}' for i in range(1200)])
+        wire.split_at(self.at, [f'k{i:04}' for i in range(1200)])
         wait_until('all to be led', lambda: run('status', at=self.at).returncode == 0)
         self.assertIn('1202 regions', run('status', at=self.at).stdout)
         self.assertEqual(run('status', '--key', 'k1100', at=self.at).stdout.count(' keys '), 1)
@@ -68,7 +63,7 @@ class Regions(ClusterTest):
         at = endpoints(nodes)
         rows = ''.join(f'row{i:02}\t{i}\n' for i in range(40))
         self.assert_ok(run('batch-put', '-', at=at, stdin=rows))
-        split_at(nodes[0].address, [f'row{i:02}' for i in range(5, 40, 5)])
+        wire.split_at(nodes[0].address, [f'row{i:02}' for i in range(5, 40, 5)])
 
         def is_one():
             self.assert_ok(run('scan', at=at), rows)

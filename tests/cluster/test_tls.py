@@ -1,31 +1,13 @@
-"""Connections with TLS: nodes, clients and commands, with certificates made by openssl."""
-import shutil
-import subprocess
-import unittest
+"""Connections with TLS: nodes, clients and commands."""
+import os
+import socket
+import ssl
 
-from harness import ClusterTest, endpoints, run, wait_until
+from certificates import TlsTest
+from harness import endpoints, run, wait_until
 
 
-@unittest.skipUnless(shutil.which('openssl'), 'there is no openssl to make certificates with')
-class Tls(ClusterTest):
-    def openssl(self, *arguments):
-        subprocess.run(['openssl', *arguments], check=True, capture_output=True, cwd=self.scratch)
-
-    def authority(self, name):
-        self.openssl('req', '-x509', '-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:P-256', '-nodes', '-days', '2',
-                     '-subj', f'/CN={name}', '-keyout', f'{name}.key', '-out', f'{name}.pem')
-        return self.path(f'{name}.pem')
-
-    def certificate(self, name, authority, host='IP:127.0.0.1', days=2):
-        """Options with a certificate for `host`, signed by the authority."""
-        with open(self.path(f'{name}.ext'), 'w', encoding='utf-8') as file:
-            file.write(f'subjectAltName={host}\n')
-        self.openssl('req', '-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:P-256', '-nodes', '-subj', f'/CN={name}',
-                     '-keyout', f'{name}.key', '-out', f'{name}.csr')
-        self.openssl('x509', '-req', '-days', str(days), '-in', f'{name}.csr', '-CA', f'{authority}.pem',
-                     '-CAkey', f'{authority}.key', '-CAcreateserial', '-extfile', f'{name}.ext', '-out', f'{name}.pem')
-        return ['--tls-cert', self.path(f'{name}.pem'), '--tls-key', self.path(f'{name}.key')]
-
+class Tls(TlsTest):
     def test_a_node_with_other_settings_does_not_join(self):
         ca = ['--tls-ca', self.authority('ours')]
         ours = [*self.certificate('node', 'ours'), *ca]
@@ -107,3 +89,39 @@ class Tls(ClusterTest):
         node = self.serving('data', *self.certificate('node', 'ours'), '--gc-interval-ms', '0')
         self.assert_ok(run('put', 'k', 'v', '--tls-ca', ca, at=node.address))
         self.assert_ok(run('get', 'k', '--tls-ca', ca, at=node.address), 'v\n')
+
+    def test_a_node_takes_new_certificates_while_it_runs(self):
+        ca = self.authority('ours')
+        node = self.serving('data', *self.certificate('node', 'ours'))
+
+        def shown():
+            context = ssl.create_default_context(cafile=ca)
+            context.set_alpn_protocols(['h2'])
+            with socket.create_connection(('127.0.0.1', node.port)) as plain:
+                with context.wrap_socket(plain, server_hostname='127.0.0.1') as connection:
+                    return dict(part[0] for part in connection.getpeercert()['subject'])['commonName']
+
+        def install(name):
+            for kind in ('pem', 'key'):
+                os.replace(self.path(f'{name}.{kind}'), self.path(f'node.{kind}'))
+
+        self.certificate('expired', 'ours', days=-1)
+        install('expired')
+        wait_until('a warning', lambda: 'has expired on' in node.output())
+        self.assertEqual(shown(), 'node')
+
+        self.certificate('renewed', 'ours')
+        install('renewed')
+        wait_until('the new certificate', lambda: shown() == 'renewed')
+        self.assert_ok(run('put', 'k', 'v', '--tls-ca', ca, at=node.address))
+
+    def test_a_node_that_listens_beyond_the_machine_without_tls_says_so(self):
+        self.authority('ours')
+        for name, host, flags, warns in (('near', '127.0.0.1', [], False),
+                                         ('far', '0.0.0.0', ['--log-level', 'error'], True),
+                                         ('safe', '0.0.0.0', self.certificate('node', 'ours'), False)):
+            node = self.node(name, host=host)
+            node.flags = ('--advertise', node.address, *flags)
+            for _ in range(2):
+                self.assertEqual('without TLS' in node.start().await_listening().output(), warns, name)
+                node.stop()

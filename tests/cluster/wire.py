@@ -4,6 +4,8 @@ that dies in the middle. Just enough of HTTP/2, and of the encoding of messages.
 import socket
 import struct
 
+from harness import wait_until
+
 _DATA, _HEADERS, _SETTINGS, _PING = 0, 1, 4, 6
 _END_STREAM, _END_HEADERS, _ACK = 1, 4, 1
 
@@ -47,6 +49,13 @@ def call(address, method, request, timeout=20):
                 body += payload
             if kind in (_DATA, _HEADERS) and flags & _END_STREAM:
                 return body[5:]
+
+
+def split_at(address, keys):
+    """Cuts regions at these keys, which are text."""
+    for first in range(0, len(keys), 1000):
+        request = message(*[(2, key.encode()) for key in keys[first:first + 1000]])
+        wait_until('a split', lambda: fields(call(address, '/pdpb.PD/SplitRegions', request)).get(2) == [100])
 
 
 def _varint(number):

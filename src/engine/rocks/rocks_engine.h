@@ -9,6 +9,7 @@
 #include "base/log.h"
 #include "base/status.h"
 #include "engine/kv_engine.h"
+#include "engine/rocks/block_cache.h"
 
 namespace rocksdb {
 class Env;
@@ -22,6 +23,7 @@ struct RocksOptions {
   std::string directory = {};
   // Blocks of files, their indexes and filters. Filled as they are read.
   std::size_t block_cache_bytes = std::size_t{64} << 20;
+  const BlockCache* block_cache = nullptr;  // Instead, for who changes its size later.
   // What one family may gather in memory before all are flushed. Beyond three times as much in
   // all families together, flushing starts too; a full one being written, memory is up to twice
   // that. Finding the place of a key in it is half of what applying costs, and grows as the buffer

@@ -39,8 +39,9 @@ rocksdb::Status ListTables(const rocksdb::Options& options, const std::string& d
 
 }  // namespace
 
-Result<std::uint64_t> RemoveOrphanedTables(const std::string& directory) {
+Result<std::uint64_t> RemoveOrphanedTables(const std::string& directory, rocksdb::Env* env) {
   rocksdb::Options options;
+  if (env != nullptr) options.env = env;
   options.info_log = NewRocksLog(nullptr);
   std::set<std::string> known;
   const rocksdb::Status listed = ListTables(options, directory, &known);

@@ -70,7 +70,8 @@ void ConfigureCompactions(rocksdb::Options* out) {
 
 void ConfigureTables(const RocksOptions& options, rocksdb::Options* out) {
   rocksdb::BlockBasedTableOptions table;
-  table.block_cache = rocksdb::NewLRUCache(options.block_cache_bytes);
+  table.block_cache = options.block_cache != nullptr ? options.block_cache->get()
+                                                     : BlockCache(options.block_cache_bytes).get();
   table.block_size = std::size_t{8} << 10;
   table.format_version = 5;
   // One key in a hundred that is absent costs a read of its block.

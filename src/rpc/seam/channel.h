@@ -25,6 +25,7 @@ struct ChannelOptions {
   Duration keepalive_timeout = Seconds(3);
   // Of a client (rpc/wire/tls.h). Null: what is sent and received is not encrypted.
   std::shared_ptr<const TlsContext> tls = {};
+  std::string token = {};  // Shown with every call; empty: none.
 };
 
 // A connection to one server, made when first used and made again when lost. Calls on a channel

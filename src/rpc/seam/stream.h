@@ -7,10 +7,7 @@
 #include <string_view>
 
 #include "base/status.h"
-
-namespace google::protobuf {
-class MessageLite;
-}  // namespace google::protobuf
+#include "rpc/seam/caller.h"
 
 namespace rutile::rpc {
 
@@ -33,6 +30,8 @@ class StreamSender {
   virtual void Finish(Status status) = 0;
   // Of a server: has the handler's PartTaker asked again whether it takes more.
   virtual void ReadOn() {}
+  // Of a server: who is at the other end. Null: nobody is asked for rights.
+  virtual std::shared_ptr<const Caller> caller() const { return nullptr; }
 };
 
 // The side of a server's handler that takes large messages part by part, so that nobody holds all

@@ -214,11 +214,17 @@ std::unique_ptr<BatchAnswers::Answer> RefuseForGood(int command, const std::stri
 }
 
 std::unique_ptr<BatchAnswers::Answer> NotServedHere(int command) {
+  BatchAnswers::Answer answer;
+  AnyResponse response = ResponseOf(command, &answer);
+  const std::string type = response == nullptr ? "" : response->GetDescriptor()->full_name();
+  return RefuseInWords(command, type + ": this command is not served");
+}
+
+std::unique_ptr<BatchAnswers::Answer> RefuseInWords(int command, const std::string& why) {
   auto answer = std::make_unique<BatchAnswers::Answer>();
   AnyResponse response = ResponseOf(command, answer.get());
   if (response == nullptr) return answer;
   const google::protobuf::Descriptor* type = response->GetDescriptor();
-  const std::string why = type->full_name() + ": this command is not served";
   // What has a text for errors of its own is taken for answered by it.
   for (const char* name : {"other_error", "error"}) {
     const AnyField place = type->FindFieldByName(name);

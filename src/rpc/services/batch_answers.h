@@ -115,6 +115,8 @@ class BatchAnswers {
 
 // Not now and not later: it is too large.
 std::unique_ptr<BatchAnswers::Answer> RefuseForGood(int command, const std::string& why);
+// For any other reason.
+std::unique_ptr<BatchAnswers::Answer> RefuseInWords(int command, const std::string& why);
 // It is not served here.
 std::unique_ptr<BatchAnswers::Answer> NotServedHere(int command);
 

@@ -19,6 +19,14 @@ using google::protobuf::internal::WireFormatLite;
 using tikvpb::BatchCommandsRequest;
 using BatchAnswer = BatchAnswers::Answer;
 
+constexpr char kBatchCommands[] = "/tikvpb.Tikv/BatchCommands";
+
+// "RawGet" of a RawGetRequest.
+std::string_view CallOf(const google::protobuf::Descriptor& request) {
+  const std::string_view name = request.name();
+  return name.substr(0, name.rfind("Request"));
+}
+
 // How large the answer to a read may well be, before others have shown it. 0: it is no read, and
 // its answer is small.
 std::size_t LeastAnswer(const BatchCommandsRequest::Request& request) {
@@ -57,11 +65,13 @@ class BatchStream final : public TypedStreamHandler<BatchCommandsRequest>, publi
  public:
   BatchStream(RawService& raw, TxnService& txn, StoreService& store,
               std::shared_ptr<StreamSender> sender, std::shared_ptr<BatchQuotas> quotas,
-              const BatchLimits& limits)
+              const BatchLimits& limits, SlowRequests* slow)
       : raw_(raw),
         txn_(txn),
         store_(store),
         limits_(limits),
+        slow_(slow),
+        caller_(sender->caller()),
         quotas_(std::move(quotas)),
         answers_(std::make_shared<BatchAnswers>(sender, store, quotas_, limits)),
         sender_(std::move(sender)) {}
@@ -115,17 +125,22 @@ class BatchStream final : public TypedStreamHandler<BatchCommandsRequest>, publi
   bool DispatchTxn(const Request& request, Place& place, const BatchAnswers::Charge& charge);
   bool DispatchStore(const Request& request, Place& place, const BatchAnswers::Charge& charge);
 
-  // True, for those.
-  template <class Service, class In, class Out>
-  bool Call(Service& service, void (Service::*call)(const In&, Out*, UniqueFunction<void()>),
-            const In& request, Out* (BatchAnswer::*member)(), Place& place,
-            const BatchAnswers::Charge& charge) {
+  // True, for those. `more` goes to the service after the usual.
+  template <class Service, class Handle, class In, class Out, class... More>
+  bool Call(Service& service, Handle call, const In& request, Out* (BatchAnswer::*member)(),
+            Place& place, const BatchAnswers::Charge& charge, const More&... more) {
     auto answer = std::make_unique<BatchAnswer>();
     Out* response = (answer.get()->*member)();
+    const std::shared_ptr<RequestTrace> trace = slow_ == nullptr ? nullptr : slow_->Begin();
+    const RequestTrace::Scope scope(trace);
     (service.*call)(
         request, response,
-        [answers = answers_, place = std::move(place), charge,
-         answer = std::move(answer)]() mutable { answers->Add(place, std::move(answer), charge); });
+        [answers = answers_, place = std::move(place), charge, answer = std::move(answer),
+         slow = slow_, trace]() mutable {
+          if (trace) slow->End(*trace, CallOf(*In::descriptor()));
+          answers->Add(place, std::move(answer), charge);
+        },
+        more...);
     return true;
   }
 
@@ -133,6 +148,8 @@ class BatchStream final : public TypedStreamHandler<BatchCommandsRequest>, publi
   TxnService& txn_;
   StoreService& store_;
   const BatchLimits limits_;
+  SlowRequests* const slow_;
+  const std::shared_ptr<const Caller> caller_;
   const std::shared_ptr<BatchQuotas> quotas_;
   const std::shared_ptr<BatchAnswers> answers_;
   const std::shared_ptr<StreamSender> sender_;
@@ -197,6 +214,10 @@ bool BatchStream::Proceed() {
 
 void BatchStream::Take(const Request& request, Place place) {
   answers_->Expect();
+  if (const auto denial = caller_ ? caller_->Admit(kBatchCommands, &request) : std::nullopt) {
+    return answers_->Add(place, RefuseInWords(static_cast<int>(request.cmd_case()), denial->why),
+                         {});
+  }
   const std::size_t bytes = request.ByteSizeLong();
   if (LeastAnswer(request) == 0 ||
       (place.message == nullptr && put_off_.empty() && answers_->HasRoomForAnswers())) {
@@ -273,8 +294,8 @@ bool BatchStream::DispatchRaw(const Request& all, Place& place,
 bool BatchStream::DispatchTxn(const Request& all, Place& place,
                               const BatchAnswers::Charge& charge) {
   using Service = TxnService;
-  const auto call = [&](auto handle, const auto& request, auto member) {
-    return Call(txn_, handle, request, member, place, charge);
+  const auto call = [&](auto handle, const auto& request, auto member, const auto&... more) {
+    return Call(txn_, handle, request, member, place, charge, more...);
   };
   switch (all.cmd_case()) {
     case Request::kGet: return call(&Service::Get, all.get(), &BatchAnswer::mutable_get);
@@ -293,7 +314,8 @@ bool BatchStream::DispatchTxn(const Request& all, Place& place,
     case Request::kScanLock:
       return call(&Service::ScanLock, all.scanlock(), &BatchAnswer::mutable_scanlock);
     case Request::kResolveLock:
-      return call(&Service::ResolveLock, all.resolvelock(), &BatchAnswer::mutable_resolvelock);
+      return call(&Service::ResolveLock, all.resolvelock(), &BatchAnswer::mutable_resolvelock,
+                  caller_);
     case Request::kCheckTxnStatus:
       return call(&Service::CheckTxnStatus, all.checktxnstatus(),
                   &BatchAnswer::mutable_checktxnstatus);
@@ -302,7 +324,7 @@ bool BatchStream::DispatchTxn(const Request& all, Place& place,
                   &BatchAnswer::mutable_pessimisticlock);
     case Request::kPessimisticRollback:
       return call(&Service::PessimisticRollback, all.pessimisticrollback(),
-                  &BatchAnswer::mutable_pessimisticrollback);
+                  &BatchAnswer::mutable_pessimisticrollback, caller_);
     case Request::kCheckSecondaryLocks:
       return call(&Service::CheckSecondaryLocks, all.checksecondarylocks(),
                   &BatchAnswer::mutable_checksecondarylocks);
@@ -347,10 +369,9 @@ bool BatchStream::DispatchStore(const Request& all, Place& place,
 
 void BatchService::Register(Methods* methods) {
   methods->HandleStream<BatchCommandsRequest>(
-      "/tikvpb.Tikv/BatchCommands",
-      [this](const std::string& /*peer*/, std::shared_ptr<StreamSender> sender) {
+      kBatchCommands, [this](const std::string& /*peer*/, std::shared_ptr<StreamSender> sender) {
         return std::make_unique<BatchStream>(raw_, txn_, store_, std::move(sender), quotas_,
-                                             limits_);
+                                             limits_, slow_);
       });
 }
 

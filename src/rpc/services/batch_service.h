@@ -5,6 +5,7 @@
 #include "rpc/services/batch_limits.h"
 #include "rpc/services/methods.h"
 #include "rpc/services/raw_service.h"
+#include "rpc/services/slow_requests.h"
 #include "rpc/services/store_service.h"
 #include "rpc/services/txn_service.h"
 
@@ -14,13 +15,15 @@ namespace rutile::rpc {
 // answers in a message as are there when it is sent. Requests of one stream are independent.
 class BatchService {
  public:
-  // What carries requests out outlives the service, which outlives the server.
+  // What carries requests out outlives the service, which outlives the server. So does
+  // `slow`, which may be null.
   BatchService(RawService& raw, TxnService& txn, StoreService& store,
-               const BatchLimits& limits = {})
+               const BatchLimits& limits = {}, SlowRequests* slow = nullptr)
       : raw_(raw),
         txn_(txn),
         store_(store),
         limits_(limits),
+        slow_(slow),
         quotas_(std::make_shared<BatchQuotas>(limits)) {}
 
   void Register(Methods* methods);
@@ -30,6 +33,7 @@ class BatchService {
   TxnService& txn_;
   StoreService& store_;
   const BatchLimits limits_;
+  SlowRequests* const slow_;
   const std::shared_ptr<BatchQuotas> quotas_;  // Shared with the commands under way.
 };
 

@@ -160,6 +160,8 @@ store::RequestHeader ToHeader(const kvrpcpb::Context& context) {
                               .uses_reserve = context.disk_full_opt() != kvrpcpb::NotAllowedOnFull,
                               .priority = PriorityOf(context.priority()),
                               .time_limit = ToTimeLimit(context.max_execution_duration_ms())};
+  header.trace = RequestTrace::Current();
+  if (header.trace) header.trace->SetRegion(header.region);
   if (context.has_region_epoch()) {
     header.epoch = store::RegionEpoch{.conf_version = context.region_epoch().conf_ver(),
                                       .version = context.region_epoch().version()};

@@ -26,6 +26,7 @@ class Done {
    public:
     virtual ~Call() = default;
     virtual void Complete(Status status) = 0;
+    virtual std::shared_ptr<const Caller> caller() const { return nullptr; }
   };
 
   explicit Done(Call* call) : call_(call) {}
@@ -36,6 +37,8 @@ class Done {
   // Sends the response if `status` is OK, else `status`. The request and the response of the call
   // must not be touched afterwards.
   void operator()(Status status = Status());
+  // Null: nobody is asked for rights. Before the call is completed.
+  std::shared_ptr<const Caller> caller() const { return call_->caller(); }
 
  private:
   Call* call_;
@@ -82,6 +85,19 @@ class Methods {
     Handle<Request, Response>(
         std::move(name), [service, call](const Request& request, Response* response, Done done) {
           (service->*call)(request, response, [done = std::move(done)]() mutable { done(); });
+        });
+  }
+
+  // Likewise for one that has to know who calls.
+  template <class Service, class Request, class Response>
+  void HandleMember(std::string name, Service* service,
+                    void (Service::*call)(const Request&, Response*, UniqueFunction<void()>,
+                                          std::shared_ptr<const Caller>)) {
+    Handle<Request, Response>(
+        std::move(name), [service, call](const Request& request, Response* response, Done done) {
+          std::shared_ptr<const Caller> caller = done.caller();
+          (service->*call)(
+              request, response, [done = std::move(done)]() mutable { done(); }, std::move(caller));
         });
   }
 

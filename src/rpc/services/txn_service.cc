@@ -83,6 +83,11 @@ kv::TxnDone<txn::Outcome> AnswerErrors(Response* response, TxnService::Finished 
       [](const txn::Outcome& outcome, Response* out) { FillErrors(outcome.errors, out); });
 }
 
+kv::RegionResolver::Reach ReachOf(std::shared_ptr<const Caller> caller) {
+  if (caller == nullptr) return {};
+  return [caller = std::move(caller)](std::string_view key) { return caller->MayRead(key); };
+}
+
 // How a reader looks at the data; nothing when he was refused.
 template <class Request, class Response>
 std::optional<mvcc::View> ViewFor(const Request& request, bool needs_commits, Response* response,
@@ -400,7 +405,8 @@ void TxnService::ScanLock(const kvrpcpb::ScanLockRequest& request,
 }
 
 void TxnService::ResolveLock(const kvrpcpb::ResolveLockRequest& request,
-                             kvrpcpb::ResolveLockResponse* response, Finished done) {
+                             kvrpcpb::ResolveLockResponse* response, Finished done,
+                             std::shared_ptr<const Caller> caller) {
   if (Refused(request, served_, response, done)) return;
   if (request.keys_size() > 0) {
     return txn_.Resolve(ToHeader(request.context()),
@@ -410,7 +416,7 @@ void TxnService::ResolveLock(const kvrpcpb::ResolveLockRequest& request,
                         AnswerErrors(response, std::move(done)));
   }
   kv::RegionResolver::Run(txn_, ToHeader(request.context()), ToFates(request),
-                          AnswerErrors(response, std::move(done)));
+                          AnswerErrors(response, std::move(done)), ReachOf(std::move(caller)));
 }
 
 void TxnService::CheckTxnStatus(const kvrpcpb::CheckTxnStatusRequest& request,
@@ -456,13 +462,14 @@ void TxnService::PessimisticLock(const kvrpcpb::PessimisticLockRequest& request,
 }
 
 void TxnService::PessimisticRollback(const kvrpcpb::PessimisticRollbackRequest& request,
-                                     kvrpcpb::PessimisticRollbackResponse* response,
-                                     Finished done) {
+                                     kvrpcpb::PessimisticRollbackResponse* response, Finished done,
+                                     std::shared_ptr<const Caller> caller) {
   if (Refused(request, served_, response, done)) return;
   if (request.keys_size() == 0) {
     return kv::RegionResolver::RollBackPessimistic(
         txn_, ToHeader(request.context()), Timestamp(request.start_version()),
-        Timestamp(request.for_update_ts()), AnswerErrors(response, std::move(done)));
+        Timestamp(request.for_update_ts()), AnswerErrors(response, std::move(done)),
+        ReachOf(std::move(caller)));
   }
   txn_.PessimisticRollback(ToHeader(request.context()),
                            {.keys = ToVector(request.keys()),

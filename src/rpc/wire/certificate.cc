@@ -34,15 +34,32 @@ std::string NamesOf(X509* certificate) {
   return TakeText(bio);
 }
 
-}  // namespace
+using Certificate = std::unique_ptr<X509, void (*)(X509*)>;
 
-Status CheckCertificate(const std::string& path, const std::string& host,
-                        std::uint64_t wall_millis) {
+Certificate FirstCertificateOf(const std::string& path) {
   const Bio file(::BIO_new_file(path.c_str(), "r"), ::BIO_free);
-  const std::unique_ptr<X509, void (*)(X509*)> certificate(
+  Certificate certificate(
       file == nullptr ? nullptr : ::PEM_read_bio_X509_AUX(file.get(), nullptr, nullptr, nullptr),
       ::X509_free);
   ::ERR_clear_error();
+  return certificate;
+}
+
+}  // namespace
+
+std::int64_t ExpiryOfCertificate(const std::string& path) {
+  const Certificate certificate = FirstCertificateOf(path);
+  std::tm end = {};
+  if (certificate == nullptr ||
+      ::ASN1_TIME_to_tm(::X509_get0_notAfter(certificate.get()), &end) != 1) {
+    return 0;
+  }
+  return ::timegm(&end);
+}
+
+Status CheckCertificate(const std::string& path, const std::string& host,
+                        std::uint64_t wall_millis) {
+  const Certificate certificate = FirstCertificateOf(path);
   const std::string what = "the certificate " + path + " ";
   if (certificate == nullptr) return Status(Code::kInvalidArgument, what + "cannot be read");
 

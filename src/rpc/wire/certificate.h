@@ -14,4 +14,7 @@ namespace rutile::rpc {
 Status CheckCertificate(const std::string& path, const std::string& host,
                         std::uint64_t wall_millis);
 
+// When the first certificate of the file expires, in seconds since 1970; 0 if there is none.
+std::int64_t ExpiryOfCertificate(const std::string& path);
+
 }  // namespace rutile::rpc

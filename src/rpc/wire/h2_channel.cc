@@ -218,7 +218,10 @@ class ClientStream final : public ClientCall {
 class Core final : public std::enable_shared_from_this<Core> {
  public:
   Core(std::string address, posix::EventLoop& loop, const ChannelOptions& options)
-      : address_(std::move(address)), loop_(loop), options_(options) {}
+      : address_(std::move(address)),
+        loop_(loop),
+        options_(options),
+        metadata_(ShowingToken(options.token)) {}
 
   const std::string& address() const { return address_; }
   posix::EventLoop& loop() { return loop_; }
@@ -247,6 +250,7 @@ class Core final : public std::enable_shared_from_this<Core> {
   const std::string address_;
   posix::EventLoop& loop_;
   const ChannelOptions options_;
+  const Metadata metadata_;
   std::shared_ptr<Connection> connection_;            // Being connected, or open for new calls.
   bool connecting_ = false;                           // From the first look-up on.
   std::vector<SocketAddress> addresses_;              // Not tried yet; the next one last.
@@ -296,7 +300,7 @@ void Core::Start(std::shared_ptr<ClientCall> call) {
   if (!call->is_wanted()) return;
   call->SetCore(shared_from_this());
   if (!connecting_ && connection_ != nullptr && connection_->is_open()) {
-    connection_->Request(address_, call->path(), call->timeout(), call);
+    connection_->Request(address_, call->path(), call->timeout(), metadata_, call);
     if (call->is_open()) call->OnOpened();
     return;
   }

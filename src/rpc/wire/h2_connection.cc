@@ -392,21 +392,22 @@ void H2Connection::Adopt(std::int32_t id, std::shared_ptr<H2Stream> stream) {
 }
 
 void H2Connection::Request(const std::string& authority, const std::string& path, Duration timeout,
-                           std::shared_ptr<H2Stream> stream) {
+                           const Metadata& metadata, std::shared_ptr<H2Stream> stream) {
   const std::string timeout_text = EncodeTimeout(timeout);
-  const std::array<nghttp2_nv, 7> headers = {Header(":method", "POST"),
-                                             Header(":scheme", tls_ == nullptr ? "http" : "https"),
-                                             Header(":path", path),
-                                             Header(":authority", authority),
-                                             Header("te", "trailers"),
-                                             Header("content-type", "application/grpc"),
-                                             Header("grpc-timeout", timeout_text)};
+  std::vector<nghttp2_nv> headers = {Header(":method", "POST"),
+                                     Header(":scheme", tls_ == nullptr ? "http" : "https"),
+                                     Header(":path", path),
+                                     Header(":authority", authority),
+                                     Header("te", "trailers"),
+                                     Header("content-type", "application/grpc"),
+                                     Header("grpc-timeout", timeout_text)};
+  if (timeout == Duration::zero()) headers.pop_back();
+  for (const auto& [name, value] : metadata) headers.push_back(Header(name, value));
   nghttp2_data_provider body = {};
   body.source.ptr = stream.get();
   body.read_callback = H2Callbacks::ReadBody;
-  const std::int32_t id = nghttp2_submit_request(
-      session_, nullptr, headers.data(), headers.size() - (timeout == Duration::zero() ? 1 : 0),
-      &body, stream.get());
+  const std::int32_t id = nghttp2_submit_request(session_, nullptr, headers.data(), headers.size(),
+                                                 &body, stream.get());
   if (id < 0) {
     // Ids run out after 2^30 calls: another connection has new ones.
     Break(Unavailable(nghttp2_strerror(id)));

@@ -13,6 +13,7 @@
 #include "base/time.h"
 #include "env/posix/event_loop.h"
 #include "rpc/wire/message_reader.h"
+#include "rpc/wire/metadata.h"
 #include "rpc/wire/tls.h"
 
 struct nghttp2_session;
@@ -135,6 +136,8 @@ class H2Connection : public posix::EventLoop::Watcher,
   std::size_t unsent() const { return unsent_; }
   // The address of the other end as text.
   const std::string& peer() const { return peer_; }
+  // See TlsSession::certified_name().
+  std::string certified_name() const { return tls_ == nullptr ? "" : tls_->certified_name(); }
 
   // Begins to serve `fd`, a connected socket, or one that is being connected.
   void Start(int fd, std::string peer);
@@ -153,7 +156,7 @@ class H2Connection : public posix::EventLoop::Watcher,
 
   // Of a client: opens a stream. `timeout` zero: none is told to the server.
   void Request(const std::string& authority, const std::string& path, Duration timeout,
-               std::shared_ptr<H2Stream> stream);
+               const Metadata& metadata, std::shared_ptr<H2Stream> stream);
 
  protected:
   // Of a server: somebody opens a stream.

@@ -21,12 +21,14 @@ class H2Sender final : public StreamSender, public std::enable_shared_from_this<
   // What the stream does when asked to finish. Owner of the loop.
   using Finisher = std::function<void(const Status& status)>;
 
-  H2Sender(posix::EventLoop& loop, std::size_t limit_bytes)
-      : loop_(loop), limit_bytes_(limit_bytes) {}
+  H2Sender(posix::EventLoop& loop, std::size_t limit_bytes,
+           std::shared_ptr<const Caller> caller = nullptr)
+      : loop_(loop), limit_bytes_(limit_bytes), caller_(std::move(caller)) {}
 
   std::size_t Send(const Message& message) override;
   void Finish(Status status) override;
   void ReadOn() override;
+  std::shared_ptr<const Caller> caller() const override { return caller_; }
 
   // --- Owner of the loop.
 
@@ -49,6 +51,7 @@ class H2Sender final : public StreamSender, public std::enable_shared_from_this<
 
   posix::EventLoop& loop_;
   const std::size_t limit_bytes_;
+  const std::shared_ptr<const Caller> caller_;
   std::weak_ptr<H2Stream> stream_;  // Owner.
   Finisher finisher_;               // Owner.
   bool has_written_ = false;        // Owner. Since OnDrained.

@@ -134,4 +134,10 @@ Status ExplainBindFailure(const std::string& address) {
   return Status(code, what + std::strerror(error));
 }
 
+bool IsLoopback(const std::string& address) {
+  const std::string host = address.substr(0, address.rfind(':'));
+  const bool is_number = host.find_first_not_of("0123456789.") == std::string::npos;
+  return host == "localhost" || host == "[::1]" || (is_number && host.starts_with("127."));
+}
+
 }  // namespace rutile::rpc

@@ -30,4 +30,7 @@ Result<std::string> LocalHostTowards(const std::string& address);
 // Why `address`, which could not be listened on, could not: asks the system once more.
 Status ExplainBindFailure(const std::string& address);
 
+// Whether only this machine can reach it, as far as the text tells.
+bool IsLoopback(const std::string& address);
+
 }  // namespace rutile::rpc

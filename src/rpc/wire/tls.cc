@@ -70,6 +70,20 @@ int ChooseHttp2(SSL*, const unsigned char** chosen, unsigned char* size,
   return SSL_TLSEXT_ERR_OK;
 }
 
+// Empty unless it has exactly one.
+std::string CommonNameOf(const X509* certificate) {
+  if (certificate == nullptr) return {};
+  const X509_NAME* subject = ::X509_get_subject_name(certificate);
+  const int at = ::X509_NAME_get_index_by_NID(subject, NID_commonName, -1);
+  if (at < 0 || ::X509_NAME_get_index_by_NID(subject, NID_commonName, at) >= 0) return {};
+  unsigned char* text = nullptr;
+  const int size =
+      ::ASN1_STRING_to_UTF8(&text, ::X509_NAME_ENTRY_get_data(::X509_NAME_get_entry(subject, at)));
+  std::string name(text, text + std::max(size, 0));
+  OPENSSL_free(text);
+  return name;
+}
+
 Status LoadOwn(SSL_CTX* context, const client::TlsFiles& files) {
   RUTILE_RETURN_IF_ERROR(CheckReadable("the certificate", files.cert));
   if (::SSL_CTX_use_certificate_chain_file(context, files.cert.c_str()) != 1) {
@@ -129,21 +143,32 @@ Status Set(SSL_CTX* context, const client::TlsFiles& files, TlsContext::Side sid
 
 }  // namespace
 
-Result<std::shared_ptr<const TlsContext>> TlsContext::Load(const client::TlsFiles& files,
-                                                           Side side) {
+Result<std::shared_ptr<TlsContext>> TlsContext::Load(const client::TlsFiles& files, Side side) {
   ::ERR_clear_error();
   SSL_CTX* context =
       ::SSL_CTX_new(side == Side::kServer ? ::TLS_server_method() : ::TLS_client_method());
   RUTILE_CHECK(context != nullptr, "OpenSSL: no memory");
-  std::shared_ptr<const TlsContext> loaded(new TlsContext(context, side));
+  std::shared_ptr<TlsContext> loaded(new TlsContext(context, side));
   RUTILE_RETURN_IF_ERROR(Set(context, files, side).WithContext("TLS"));
   return loaded;
 }
 
 TlsContext::~TlsContext() { ::SSL_CTX_free(context_); }
 
+// Sessions keep the one that they were made from.
+void TlsContext::SwapWith(TlsContext& other) {
+  MutexLock own(mutex_);
+  MutexLock others(other.mutex_);
+  std::swap(context_, other.context_);
+}
+
+ssl_st* TlsContext::NewSession() const {
+  MutexLock lock(mutex_);
+  return ::SSL_new(context_);
+}
+
 TlsSession::TlsSession(std::shared_ptr<const TlsContext> context, const std::string& host)
-    : context_(std::move(context)), ssl_(::SSL_new(context_->get())) {
+    : context_(std::move(context)), ssl_(context_->NewSession()) {
   RUTILE_CHECK(ssl_ != nullptr, "OpenSSL: no memory");
   ::SSL_set_bio(ssl_, ::BIO_new(::BIO_s_mem()), ::BIO_new(::BIO_s_mem()));
   if (context_->side() == TlsContext::Side::kServer) {
@@ -192,6 +217,7 @@ Status TlsSession::Handshake() {
     has_failed_ = true;
     return Status(Code::kUnavailable, "TLS: the other side does not offer HTTP/2");
   }
+  certified_name_ = CommonNameOf(::SSL_get0_peer_certificate(ssl_));
   is_ready_ = true;
   return {};
 }

@@ -4,6 +4,7 @@
 #include <string>
 #include <string_view>
 
+#include "base/mutex.h"
 #include "base/status.h"
 #include "client/tls_files.h"
 
@@ -13,25 +14,28 @@ struct ssl_st;
 namespace rutile::rpc {
 
 // What connections of one side have in common: certificates, keys, whom to trust. TLS 1.2 or later,
-// and HTTP/2 by ALPN. Constant, and safe from any thread.
+// and HTTP/2 by ALPN. Safe from any thread.
 class TlsContext {
  public:
   enum class Side : unsigned char { kClient, kServer };
 
-  // Reads the files, once. A server needs a certificate and its key, and asks clients for theirs if
+  // Reads the files. A server needs a certificate and its key, and asks clients for theirs if
   // `files.ca` is given. kInvalidArgument names the file, what is wrong with it, and what to do.
-  static Result<std::shared_ptr<const TlsContext>> Load(const client::TlsFiles& files, Side side);
+  static Result<std::shared_ptr<TlsContext>> Load(const client::TlsFiles& files, Side side);
   ~TlsContext();
   TlsContext(const TlsContext&) = delete;
   TlsContext& operator=(const TlsContext&) = delete;
 
   Side side() const { return side_; }
-  ssl_ctx_st* get() const { return context_; }
+  // Connections that begin from now on use what `other` has, and it gets what this had.
+  void SwapWith(TlsContext& other);
+  ssl_st* NewSession() const;
 
  private:
   TlsContext(ssl_ctx_st* context, Side side) : context_(context), side_(side) {}
 
-  ssl_ctx_st* const context_;
+  mutable Mutex mutex_;
+  ssl_ctx_st* context_ GUARDED_BY(mutex_);
   const Side side_;
 };
 
@@ -47,6 +51,8 @@ class TlsSession {
 
   // Both sides know each other: what is said is encrypted from here on.
   bool is_ready() const { return is_ready_; }
+  // The common name in the certificate of the other side, once it is verified; else empty.
+  const std::string& certified_name() const { return certified_name_; }
   // After an error nothing is taken any more.
   bool has_failed() const { return has_failed_; }
   // Takes what came from the socket, and appends what it says to `said`. kUnavailable when the
@@ -63,6 +69,7 @@ class TlsSession {
 
   const std::shared_ptr<const TlsContext> context_;
   ssl_st* const ssl_;
+  std::string certified_name_;
   bool is_ready_ = false;
   bool has_failed_ = false;
 };

@@ -1,0 +1,210 @@
+#include "backup/cluster.h"
+
+#include <future>
+#include <thread>
+
+#include "client/lock_resolver.h"
+#include "codec/memcomparable.h"
+#include "proto/keyspacepb.pb.h"
+#include "proto/pdpb.pb.h"
+
+namespace rutile::backup {
+namespace {
+
+constexpr char kCutCall[] = "/rutile.Backup/Cut";
+constexpr char kExportCall[] = "/rutile.Backup/Export";
+
+template <class Response>
+void CallNode(client::Channel& channel, const char* method, std::string request, Duration timeout,
+              std::function<void(Result<Response>)> done) {
+  channel.Call(method, std::move(request), timeout,
+               [done = std::move(done)](Status status, const std::string& bytes) {
+                 // It is not the disk that has failed.
+                 if (status.code() == Code::kIoError) {
+                   return done(Status(Code::kUnavailable, status.message()));
+                 }
+                 if (!status.ok()) return done(std::move(status));
+                 Response response;
+                 if (response.ParseFromString(bytes)) return done(std::move(response));
+                 done(Status(Code::kInternal, "a node's answer cannot be read"));
+               });
+}
+
+}  // namespace
+
+Cluster::Cluster(std::unique_ptr<client::Client> client, const client::ClientOptions& options)
+    : client_(std::move(client)), options_(options.txn), connections_(client_->connect()) {
+  options_.endpoints = options.endpoints;
+  options_.attempt_timeout = options_.timeout / 2;
+  options_.batch_keys = SIZE_MAX;  // Who restores makes batches of the right size.
+  options_.batch_bytes = std::size_t{4} << 20;
+  options_.await_all_keys = true;
+}
+
+Result<std::unique_ptr<Cluster>> Cluster::Open(const client::ClientOptions& options) {
+  RUTILE_ASSIGN_OR_RETURN(std::unique_ptr<client::Client> client, client::Client::Open(options));
+  std::unique_ptr<Cluster> cluster(new Cluster(std::move(client), options));
+  const Result<CutResponse> first = cluster->Ask<CutResponse>(kCutCall, CutRequest());
+  if (first.status().code() == Code::kUnimplemented) {
+    return Status(Code::kFailedPrecondition,
+                  "the cluster's program is too old for backups; upgrade its nodes first");
+  }
+  RUTILE_RETURN_IF_ERROR(first.status());
+  cluster->id_ = first.value().cluster_id();
+  cluster->options_.api = static_cast<codec::ApiVersion>(first.value().api_version());
+  cluster->core_ =
+      std::make_shared<client::TxnCore>(cluster->options_, cluster->client_->connect(),
+                                        cluster->clock_, cluster->random_, cluster->executor_);
+  return cluster;
+}
+
+Cluster::~Cluster() {
+  if (core_ == nullptr) return;
+  client::Await<bool>([this](const auto& done) {
+    core_->SetOnEnd([done] { done(true); });
+    core_ = nullptr;
+  });
+}
+
+std::string Cluster::PlaceOf(bool is_raw, const std::string& key) const {
+  return is_raw && api() == codec::ApiVersion::kV1 ? key : codec::EncodeMemcomparable(key);
+}
+
+std::string Cluster::KeyAt(bool is_raw, const std::string& border) const {
+  return is_raw && api() == codec::ApiVersion::kV1 ? border : codec::FirstMemcomparableFrom(border);
+}
+
+Result<std::uint64_t> Cluster::Now() {
+  RUTILE_ASSIGN_OR_RETURN(
+      const client::Timestamp now,
+      client::Await(*core_, &client::TxnCore::GetTimestamp, core_->NewDeadline()));
+  return now.value();
+}
+
+Status Cluster::KeepVersions(const std::string& service, std::uint64_t timestamp, Duration time) {
+  pdpb::UpdateServiceGCSafePointRequest request;
+  request.set_service_id(service);
+  request.set_safe_point(timestamp);
+  request.set_ttl(ToMilliseconds(time) / 1000);
+  RUTILE_ASSIGN_OR_RETURN(const auto lowest, Ask<pdpb::UpdateServiceGCSafePointResponse>(
+                                                 "/pdpb.PD/UpdateServiceGCSafePoint", request));
+  if (time == Duration() || lowest.min_safe_point() <= timestamp) return {};
+  return Status(Code::kOutOfRange, "the cluster no longer keeps the versions of that time");
+}
+
+Result<std::vector<std::string>> Cluster::Addresses() {
+  pdpb::GetAllStoresRequest request;
+  request.set_exclude_tombstone_stores(true);
+  RUTILE_ASSIGN_OR_RETURN(const auto all,
+                          Ask<pdpb::GetAllStoresResponse>("/pdpb.PD/GetAllStores", request));
+  std::vector<std::string> addresses;
+  for (const metapb::Store& store : all.stores()) addresses.push_back(store.address());
+  return addresses;
+}
+
+Result<std::vector<BackupKeyspace>> Cluster::Keyspaces() {
+  std::vector<BackupKeyspace> keyspaces;
+  if (api() == codec::ApiVersion::kV1) return keyspaces;
+  RUTILE_ASSIGN_OR_RETURN(const auto all, Ask<keyspacepb::GetAllKeyspacesResponse>(
+                                              "/keyspacepb.Keyspace/GetAllKeyspaces",
+                                              keyspacepb::GetAllKeyspacesRequest()));
+  for (const keyspacepb::KeyspaceMeta& one : all.keyspaces()) {
+    BackupKeyspace& keyspace = keyspaces.emplace_back();
+    keyspace.set_id(one.id());
+    keyspace.set_name(one.name());
+    keyspace.set_state(keyspacepb::KeyspaceState_Name(one.state()));
+    *keyspace.mutable_config() = one.config();
+  }
+  return keyspaces;
+}
+
+Result<std::vector<std::string>> Cluster::Borders() {
+  constexpr std::size_t kMost = 1024;
+  std::vector<std::string> all;
+  pdpb::ScanRegionsRequest request;
+  request.set_limit(kMost);
+  do {
+    RUTILE_ASSIGN_OR_RETURN(const auto page,
+                            Ask<pdpb::ScanRegionsResponse>("/pdpb.PD/ScanRegions", request));
+    request.clear_start_key();
+    for (const pdpb::Region& one : page.regions()) {
+      request.set_start_key(one.region().end_key());
+      if (!request.start_key().empty()) all.push_back(request.start_key());
+    }
+  } while (!request.start_key().empty());
+  std::vector<std::string> some;
+  for (std::size_t i = 0; i < all.size(); i += all.size() / kMost + 1) some.push_back(all[i]);
+  return some;
+}
+
+std::vector<Result<CutResponse>> Cluster::Cut(const std::vector<std::string>& addresses,
+                                              const CutRequest& request, Duration timeout) {
+  std::vector<std::future<Result<CutResponse>>> coming;
+  for (const std::string& address : addresses) {
+    const auto answer = std::make_shared<std::promise<Result<CutResponse>>>();
+    coming.push_back(answer->get_future());
+    CallNode<CutResponse>(
+        connections_.To(address), kCutCall, request.SerializeAsString(), timeout,
+        [answer](Result<CutResponse> reply) { answer->set_value(std::move(reply)); });
+  }
+  std::vector<Result<CutResponse>> answers;
+  answers.reserve(coming.size());
+  for (auto& answer : coming) answers.push_back(answer.get());
+  return answers;
+}
+
+Result<ExportResponse> Cluster::ExportRaw(const std::string& address,
+                                          const ExportRequest& request) {
+  return client::Await<Result<ExportResponse>>([&](const auto& done) {
+    CallNode<ExportResponse>(connections_.To(address), kExportCall, request.SerializeAsString(),
+                             options_.timeout, done);
+  });
+}
+
+Result<ExportResponse> Cluster::ExportTransactional(ExportRequest* request) {
+  request->mutable_context()->set_priority(kvrpcpb::Low);
+  const client::Where where{.method = kExportCall, .key = PlaceOf(false, request->range().lower())};
+  RUTILE_ASSIGN_OR_RETURN(
+      ExportResponse page,
+      Send<ExportResponse>(where, *request, [](const client::Route&, ExportRequest*) {}));
+  const Instant deadline = core_->NewDeadline();
+  while (page.has_lock()) {
+    RUTILE_ASSIGN_OR_RETURN(const bool is_clear, Resolve(page.lock(), request));
+    if (is_clear) break;
+    if (clock_.Now() >= deadline) {
+      return Status(Code::kUnavailable,
+                    "transaction " + std::to_string(page.lock().lock_version()) +
+                        " lives and keeps key " + client::ShownKey(page.lock().key()) +
+                        " locked; give a longer --timeout-ms");
+    }
+    std::this_thread::sleep_for(options_.backoff_min);
+  }
+  return page;
+}
+
+Result<bool> Cluster::Resolve(const kvrpcpb::LockInfo& lock, ExportRequest* request) {
+  RUTILE_ASSIGN_OR_RETURN(const client::LocksResolved resolved,
+                          client::Await<Result<client::LocksResolved>>([&](const auto& done) {
+                            executor_.Post([&, done] {
+                              client::ResolveLocks(core_, {client::ToMetLock(lock)},
+                                                   client::Timestamp(request->timestamp()),
+                                                   core_->NewDeadline(), done);
+                            });
+                          }));
+  for (const client::Timestamp start : resolved.passed) {
+    request->mutable_context()->add_resolved_locks(start.value());
+  }
+  return !resolved.is_blocked();
+}
+
+std::shared_ptr<client::TxnClient> Cluster::NewTxnClient(std::uint32_t keyspace) {
+  client::TxnClientOptions options = options_;
+  options.keyspace = keyspace;
+  return {new client::TxnClient(options, client_->connect(), clock_, random_, executor_),
+          [](client::TxnClient* client) {
+            client::AwaitClosed(*client);
+            delete client;
+          }};
+}
+
+}  // namespace rutile::backup

@@ -1,0 +1,33 @@
+#pragma once
+
+#include <cstdint>
+#include <vector>
+
+#include "backup/cluster.h"
+#include "backup/repository.h"
+#include "backup/work.h"
+
+namespace rutile::backup {
+
+struct CreateOptions {
+  std::vector<BackupRange> scope = {};  // In the order of spans.
+  bool is_full = false;                 // It shares no file with earlier backups.
+  std::uint64_t span_bytes = std::uint64_t{8} << 20;
+  Duration patience = Seconds(60);  // For all keys to have leaders.
+  WorkOptions work = {};
+};
+
+// Makes a backup while the cluster serves, and returns its manifest. Only pairs that the newest
+// backup lacks leave the nodes. It goes on with one that was cut off: from the same moment if the
+// cluster still keeps that, else from a new one, for which what was copied is not copied again.
+//
+// kFailedPrecondition: the repository has backups of another cluster, or of another scope.
+Result<BackupManifest> Create(Cluster& cluster, Repository& repository,
+                              const CreateOptions& options);
+
+// What all manifests of the cluster begin with, as of now.
+Result<BackupManifest> NewManifest(Cluster& cluster, const std::vector<BackupRange>& scope);
+// kFailedPrecondition unless `found` is of this cluster.
+Status CheckIsOf(const Cluster& cluster, Repository& repository, const BackupManifest& found);
+
+}  // namespace rutile::backup

@@ -1,0 +1,62 @@
+#include "backup/ranges.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "backup/repository.h"
+
+namespace rutile::backup {
+namespace {
+
+using ::testing::ElementsAre;
+
+Spans SpansOf(const std::vector<KeyRange>& ranges, bool is_raw = false) {
+  Spans spans;
+  for (const KeyRange& keys : ranges) {
+    BackupSpan& span = *spans.Add();
+    *span.mutable_range() = RangeOf(is_raw, keys);
+    span.set_pairs(1);
+  }
+  return spans;
+}
+
+std::string Shown(const std::vector<BackupRange>& ranges) {
+  std::string text;
+  for (const BackupRange& range : ranges) text += "[" + range.lower() + "," + range.upper() + ")";
+  return text;
+}
+
+TEST(BackupRanges, GapsAreWhatNoSpanOfTheSameKindHas) {
+  Spans spans = SpansOf({{"f", "h"}, {"b", "d"}, {"d", "e"}, {"x", ""}});
+  spans.MergeFrom(SpansOf({{"", "z"}}, /*is_raw=*/true));
+  Sort(&spans);
+  EXPECT_EQ("[,b)[e,f)[h,x)", Shown(Gaps(RangeOf(false, {}), spans)));
+  EXPECT_EQ("[e,f)", Shown(Gaps(RangeOf(false, {"c", "g"}), spans)));
+  EXPECT_EQ("[i,k)", Shown(Gaps(RangeOf(false, {"i", "k"}), spans)));
+  EXPECT_EQ("", Shown(Gaps(RangeOf(false, {"b", "e"}), spans)));
+  EXPECT_EQ("[z,)", Shown(Gaps(RangeOf(true, {}), spans)));
+}
+
+TEST(BackupRanges, AnOverlayHasNoOverlaps) {
+  std::vector<BackupRange> ranges;
+  for (const BackupSpan& span :
+       Overlay(SpansOf({{"c", "e"}}), SpansOf({{"a", "c"}, {"c", "d"}, {"d", "f"}, {"f", ""}}))) {
+    ranges.push_back(span.range());
+  }
+  EXPECT_EQ("[a,c)[c,e)[f,)", Shown(ranges));
+}
+
+TEST(BackupRanges, AreCutAtKeysWithinThem) {
+  EXPECT_EQ("[b,c)[c,e)", Shown(CutAt(RangeOf(true, {"b", "e"}), {"a", "b", "c", "c", "e"})));
+}
+
+TEST(BackupSegments, AChainEndsAtTheFirstGap) {
+  std::vector<std::uint64_t> ends;
+  for (const Segment& one : SegmentsFrom(15, {{1, 10}, {10, 20}, {20, 30}, {35, 40}})) {
+    ends.push_back(one.until);
+  }
+  EXPECT_THAT(ends, ElementsAre(20, 30));
+}
+
+}  // namespace
+}  // namespace rutile::backup

@@ -1,0 +1,173 @@
+#include "backup/repository.h"
+
+#include <google/protobuf/util/json_util.h>
+#include <zstd.h>
+
+#include <array>
+#include <charconv>
+#include <ctime>
+
+#include "client/txn_error.h"
+#include "crypto/digest.h"
+
+namespace rutile::backup {
+namespace {
+
+constexpr std::size_t kDigits = 20;  // Of a timestamp in a name, so that names sort.
+constexpr char kUnfinishedName[] = "unfinished/manifest";
+
+std::string Padded(std::uint64_t timestamp) {
+  const std::string digits = std::to_string(timestamp);
+  return std::string(kDigits - digits.size(), '0') + digits;
+}
+
+std::string BackupName(std::uint64_t id) { return "backups/" + Padded(id); }
+std::string SegmentName(const Segment& segment) {
+  return "archive/" + Padded(segment.until) + "-" + Padded(segment.since);
+}
+
+std::string ChecksumLine(std::string_view json) { return "sha256 " + crypto::Sha256(json) + "\n"; }
+
+}  // namespace
+
+std::optional<std::uint64_t> TimestampIn(std::string_view name) {
+  if (name.size() < kDigits) return std::nullopt;
+  std::uint64_t timestamp = 0;
+  const auto [end, error] = std::from_chars(name.data(), name.data() + kDigits, timestamp);
+  if (error != std::errc() || end != name.data() + kDigits) return std::nullopt;
+  return timestamp;
+}
+
+std::string TimeOf(std::uint64_t timestamp) {
+  const std::uint64_t millis = client::PhysicalMillis(client::Timestamp(timestamp));
+  const auto seconds = static_cast<std::time_t>(millis / 1000);
+  std::tm utc = {};
+  ::gmtime_r(&seconds, &utc);
+  std::array<char, 32> text = {};
+  std::strftime(text.data(), text.size(), "%FT%T.", &utc);
+  return text.data() + std::to_string(1000 + millis % 1000).substr(1) + "Z";
+}
+
+std::vector<Segment> SegmentsFrom(std::uint64_t timestamp, const std::vector<Segment>& all) {
+  std::vector<Segment> chain;
+  for (const Segment& segment : all) {
+    if (segment.until <= timestamp || segment.since > timestamp) continue;
+    chain.push_back(segment);
+    timestamp = segment.until;
+  }
+  return chain;
+}
+
+Result<std::vector<std::uint64_t>> Repository::Backups() {
+  RUTILE_ASSIGN_OR_RETURN(const std::vector<std::string> names, storage_->List("backups"));
+  std::vector<std::uint64_t> ids;
+  for (const std::string& name : names) {
+    if (const auto id = TimestampIn(name); id && name.size() == kDigits) ids.push_back(*id);
+  }
+  return ids;
+}
+
+Result<std::vector<Segment>> Repository::Segments() {
+  RUTILE_ASSIGN_OR_RETURN(const std::vector<std::string> names, storage_->List("archive"));
+  std::vector<Segment> segments;
+  for (const std::string& name : names) {
+    if (name.size() != 2 * kDigits + 1) continue;
+    const auto until = TimestampIn(name), since = TimestampIn(name.substr(kDigits + 1));
+    if (until && since) segments.push_back({.since = *since, .until = *until});
+  }
+  return segments;
+}
+
+Result<BackupManifest> Repository::LoadBackup(std::uint64_t id) { return Load(BackupName(id)); }
+Status Repository::RemoveBackup(std::uint64_t id) { return storage_->Remove(BackupName(id)); }
+
+Result<BackupManifest> Repository::LoadSegment(const Segment& segment) {
+  return Load(SegmentName(segment));
+}
+Status Repository::RemoveSegment(const Segment& segment) {
+  return storage_->Remove(SegmentName(segment));
+}
+
+Status Repository::Save(const BackupManifest& manifest) {
+  return SaveAs(manifest.since() == 0
+                    ? BackupName(manifest.timestamp())
+                    : SegmentName({.since = manifest.since(), .until = manifest.timestamp()}),
+                manifest);
+}
+
+Result<std::optional<BackupManifest>> Repository::LoadUnfinished() {
+  Result<BackupManifest> manifest = Load(kUnfinishedName);
+  if (manifest.ok()) return std::optional(std::move(manifest).value());
+  const Code code = manifest.status().code();
+  // What is lost with a damaged one is only done again.
+  if (code == Code::kNotFound || code == Code::kCorruption) return std::optional<BackupManifest>();
+  return manifest.status();
+}
+Status Repository::SaveUnfinished(const BackupManifest& manifest) {
+  return SaveAs(kUnfinishedName, manifest);
+}
+Status Repository::RemoveUnfinished() { return storage_->Remove(kUnfinishedName); }
+
+Status Repository::Damaged(const std::string& name, const std::string& what) const {
+  return Status(Code::kCorruption, storage_->location() + "/" + name + " " + what);
+}
+
+Result<BackupManifest> Repository::Load(const std::string& name) {
+  RUTILE_ASSIGN_OR_RETURN(const std::string bytes, storage_->Get(name));
+  const std::string json = bytes.substr(bytes.find('\n') + 1);
+  if (bytes != ChecksumLine(json) + json) return Damaged(name, "does not match its checksum");
+  BackupManifest manifest;
+  google::protobuf::util::JsonParseOptions options;
+  options.ignore_unknown_fields = true;
+  if (!google::protobuf::util::JsonStringToMessage(json, &manifest, options).ok()) {
+    return Damaged(name, "is no manifest");
+  }
+  if (manifest.format() <= kFormat) return manifest;
+  return Status(Code::kFailedPrecondition, storage_->location() + "/" + name + " has format " +
+                                               std::to_string(manifest.format()) +
+                                               "; use the program that wrote it");
+}
+
+Status Repository::SaveAs(const std::string& name, const BackupManifest& manifest) {
+  google::protobuf::util::JsonPrintOptions options;
+  options.preserve_proto_field_names = true;
+  std::string json;
+  if (!google::protobuf::util::MessageToJsonString(manifest, &json, options).ok()) {
+    return Status(Code::kInternal, "the manifest cannot be written as JSON");
+  }
+  json += '\n';
+  return storage_->Put(name, ChecksumLine(json) + json);
+}
+
+Result<BackupObject> Repository::PutObject(const char* folder, std::uint64_t timestamp,
+                                           std::string_view bytes) {
+  std::string packed(::ZSTD_compressBound(bytes.size()), '\0');
+  const std::size_t size =
+      ::ZSTD_compress(packed.data(), packed.size(), bytes.data(), bytes.size(), /*level=*/1);
+  if (::ZSTD_isError(size) != 0) return Status(Code::kInternal, ::ZSTD_getErrorName(size));
+  packed.resize(size);
+  BackupObject object;
+  object.set_sha256(crypto::Sha256(packed));
+  object.set_name(folder + ("/" + Padded(timestamp)) + "-" + object.sha256().substr(0, 32));
+  object.set_bytes(size);
+  RUTILE_RETURN_IF_ERROR(storage_->Put(object.name(), packed));
+  return object;
+}
+
+Result<std::string> Repository::GetObject(const BackupObject& object) {
+  constexpr std::uint64_t kMostBytes = std::uint64_t{4} << 30;
+  const std::string& name = object.name();
+  const Result<std::string> packed = storage_->Get(name);
+  if (packed.status().code() == Code::kNotFound) return Damaged(name, "is missing");
+  RUTILE_RETURN_IF_ERROR(packed.status());
+  const std::string& from = packed.value();
+  if (crypto::Sha256(from) != object.sha256()) return Damaged(name, "does not match its checksum");
+  const std::uint64_t size = ::ZSTD_getFrameContentSize(from.data(), from.size());
+  std::string bytes(size > kMostBytes ? 0 : size, '\0');
+  if (::ZSTD_decompress(bytes.data(), bytes.size(), from.data(), from.size()) != size) {
+    return Damaged(name, "does not decompress");
+  }
+  return bytes;
+}
+
+}  // namespace rutile::backup

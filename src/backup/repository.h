@@ -1,0 +1,70 @@
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "backup/storage.h"
+#include "base/status.h"
+#include "proto/rutile/backup.pb.h"
+
+namespace rutile::backup {
+
+// A part of the archive: all commits after one timestamp and up to another.
+struct Segment {
+  std::uint64_t since = 0;
+  std::uint64_t until = 0;
+};
+
+// The backups of one cluster and its archive, in one place; docs/formats/backup.md. All that is
+// read is verified: kCorruption names the file. Blocking, and safe from any thread.
+class Repository {
+ public:
+  static constexpr std::uint32_t kFormat = 1;
+  // Where the objects of backups lie, and those of segments. Their names begin with a timestamp.
+  static constexpr const char* kData = "data";
+  static constexpr const char* kCommits = "commits";
+
+  explicit Repository(std::unique_ptr<Storage> storage) : storage_(std::move(storage)) {}
+  Storage& storage() { return *storage_; }
+
+  // Their timestamps, which are their ids, in order.
+  Result<std::vector<std::uint64_t>> Backups();
+  Result<BackupManifest> LoadBackup(std::uint64_t id);
+  Status RemoveBackup(std::uint64_t id);
+  // By their ends.
+  Result<std::vector<Segment>> Segments();
+  Result<BackupManifest> LoadSegment(const Segment& segment);
+  Status RemoveSegment(const Segment& segment);
+  // Of either. It is there from now on: its objects come first.
+  Status Save(const BackupManifest& manifest);
+
+  // How far a backup has come that was begun.
+  Result<std::optional<BackupManifest>> LoadUnfinished();
+  Status SaveUnfinished(const BackupManifest& manifest);
+  Status RemoveUnfinished();
+
+  // Compresses it.
+  Result<BackupObject> PutObject(const char* folder, std::uint64_t timestamp,
+                                 std::string_view bytes);
+  Result<std::string> GetObject(const BackupObject& object);
+
+ private:
+  Result<BackupManifest> Load(const std::string& name);
+  Status SaveAs(const std::string& name, const BackupManifest& manifest);
+  Status Damaged(const std::string& name, const std::string& what) const;
+
+  const std::unique_ptr<Storage> storage_;
+};
+
+// The segments that lead from one timestamp on without a gap, as far as there are any.
+std::vector<Segment> SegmentsFrom(std::uint64_t timestamp, const std::vector<Segment>& all);
+// The timestamp that the name of a file begins with.
+std::optional<std::uint64_t> TimestampIn(std::string_view name);
+// "2026-01-31T12:00:00.000Z".
+std::string TimeOf(std::uint64_t timestamp);
+
+}  // namespace rutile::backup

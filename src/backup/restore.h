@@ -1,0 +1,38 @@
+#pragma once
+
+#include <cstdint>
+#include <optional>
+
+#include "backup/cluster.h"
+#include "backup/repository.h"
+#include "backup/rules.h"
+#include "backup/work.h"
+
+namespace rutile::backup {
+
+struct RestoreOptions {
+  static constexpr std::uint64_t kLatest = UINT64_MAX;  // As far as the archive goes.
+
+  std::optional<std::uint64_t> at = {};  // A timestamp; nothing: that of the newest backup.
+  Choice choice = {};
+  // Keys that are there are written over or stay. Else none may be where keys are restored to.
+  bool overwrites = false;
+  std::uint64_t region_bytes = std::uint64_t{128} << 20;  // Regions are made for so much each.
+  WorkOptions work = {};
+};
+
+struct Restored {
+  std::uint64_t backup = 0;  // Raw keys are as of then,
+  std::uint64_t at = 0;      // transactional ones as of then.
+  std::uint64_t pairs = 0;   // Written, commits of the archive included.
+  std::uint64_t bytes = 0;
+  std::uint64_t expired = 0;
+};
+
+// Writes the newest backup up to a timestamp into a cluster, and then the archive's commits up to
+// there. Keys get new timestamps. Until it ends, readers see some of the keys and not others.
+//
+// kOutOfRange: backups and archive do not have that timestamp. kAlreadyExists: see `overwrites`.
+Result<Restored> Restore(Cluster& cluster, Repository& repository, const RestoreOptions& options);
+
+}  // namespace rutile::backup

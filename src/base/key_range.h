@@ -1,0 +1,40 @@
+#pragma once
+
+#include <algorithm>
+#include <string>
+#include <string_view>
+
+namespace rutile {
+
+// The keys from `lower` up to below `upper`.
+struct KeyRange {
+  std::string lower = {};
+  std::string upper = {};  // Empty: the end of all keys.
+
+  static KeyRange WithPrefix(std::string_view prefix) {
+    KeyRange range{.lower = std::string(prefix), .upper = std::string(prefix)};
+    while (range.upper.ends_with('\xff')) range.upper.pop_back();
+    if (!range.upper.empty()) {
+      range.upper.back() = static_cast<char>(static_cast<unsigned char>(range.upper.back()) + 1);
+    }
+    return range;
+  }
+
+  bool empty() const { return !upper.empty() && lower >= upper; }
+  bool Contains(std::string_view key) const {
+    return key >= lower && (upper.empty() || key < upper);
+  }
+  bool Contains(const KeyRange& other) const {
+    return other.lower >= lower &&
+           (upper.empty() || (!other.upper.empty() && other.upper <= upper));
+  }
+  // What both have.
+  KeyRange Within(const KeyRange& other) const {
+    const bool ends_first = other.upper.empty() || (!upper.empty() && upper < other.upper);
+    return {.lower = std::max(lower, other.lower), .upper = ends_first ? upper : other.upper};
+  }
+
+  friend bool operator==(const KeyRange&, const KeyRange&) = default;
+};
+
+}  // namespace rutile

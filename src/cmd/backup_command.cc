@@ -1,0 +1,296 @@
+// `rutile backup`: docs/operations/backup.md.
+
+#include <CLI/CLI.hpp>
+#include <cstdlib>
+#include <filesystem>
+#include <memory>
+#include <thread>
+
+#include "backup/archive.h"
+#include "backup/create.h"
+#include "backup/ranges.h"
+#include "backup/restore.h"
+#include "backup/upkeep.h"
+#include "cmd/backup_text.h"
+#include "cmd/client_session.h"
+#include "cmd/commands.h"
+#include "cmd/text.h"
+
+namespace rutile::cmd {
+namespace {
+
+// Of all `rutile backup` commands; each uses some.
+struct BackupFlags {
+  ClientFlags client = {.timeout_ms = 60'000};
+  std::string location = {};
+  backup::S3Options s3 = {};
+  std::size_t jobs = 0;
+  double mib_a_second = 0;
+  std::string keys = "all";
+  backup::CreateOptions create = {};
+  backup::RestoreOptions restore = {};
+  std::string at = {};
+  std::string format = "text";
+  std::optional<std::uint64_t> id = {};
+  std::size_t keep = 0;
+  std::uint32_t every_seconds = 60;
+  bool once = false;
+  bool end = false;
+  bool as_json = false;
+};
+
+// What a command works with.
+struct BackupJob {
+  const BackupFlags& flags;
+  backup::Repository& repository;
+  ProgressLine& progress;
+  backup::WorkOptions work = {};
+  std::unique_ptr<backup::Cluster> cluster = {};
+
+  Status Connect() {
+    RUTILE_ASSIGN_OR_RETURN(cluster, backup::Cluster::Open(flags.client.ToOptions()));
+    RUTILE_ASSIGN_OR_RETURN(const std::vector<std::string> nodes, cluster->Addresses());
+    if (flags.jobs == 0) work.threads = std::clamp<std::size_t>(2 * nodes.size(), 4, 32);
+    return {};
+  }
+  void Say(const std::string& line) const {
+    progress.Clear();
+    PrintLine(line);
+  }
+};
+
+Result<std::unique_ptr<backup::Storage>> OpenStorage(const BackupFlags& flags) {
+  if (flags.location.starts_with("s3://")) {
+    const auto variable = [](const char* name) {
+      const char* const value = std::getenv(name);
+      return std::string(value == nullptr ? "" : value);
+    };
+    backup::S3Options options = flags.s3;
+    options.access_key = variable("AWS_ACCESS_KEY_ID");
+    options.secret_key = variable("AWS_SECRET_ACCESS_KEY");
+    options.session_token = variable("AWS_SESSION_TOKEN");
+    options.ca = variable("AWS_CA_BUNDLE");
+    return backup::NewS3Storage(flags.location, std::move(options));
+  }
+  if (flags.location.find("://") != std::string::npos) {
+    return Status(Code::kInvalidArgument,
+                  flags.location + ": want a folder, or s3://BUCKET/PREFIX");
+  }
+  // The archive is known to the cluster by it, from wherever the command is run.
+  std::error_code ignored;
+  const std::filesystem::path folder = std::filesystem::absolute(flags.location + "/", ignored);
+  return backup::NewFolderStorage(folder.lexically_normal().parent_path());
+}
+
+Result<std::vector<BackupRange>> ScopeOf(const BackupJob& job) {
+  const std::string& name = job.flags.client.keyspace;
+  RUTILE_ASSIGN_OR_RETURN(const std::vector<BackupKeyspace> keyspaces, job.cluster->Keyspaces());
+  const auto keyspace = std::ranges::find(keyspaces, name, &BackupKeyspace::name);
+  if (!name.empty() && keyspace == keyspaces.end()) {
+    return Status(Code::kInvalidArgument, "--keyspace " + name + ": the cluster has no such one");
+  }
+  std::vector<BackupRange> scope;
+  for (const codec::KeyMode mode : {codec::KeyMode::kRaw, codec::KeyMode::kTransactional}) {
+    const bool is_raw = mode == codec::KeyMode::kRaw;
+    if (job.flags.keys == (is_raw ? "txn" : "raw")) continue;
+    std::string prefix = keyspaces.empty() ? "" : codec::ModeBegin(mode);
+    if (!name.empty()) prefix = codec::KeyspacePrefix(mode, keyspace->id());
+    scope.push_back(backup::RangeOf(is_raw, KeyRange::WithPrefix(prefix)));
+  }
+  return scope;
+}
+
+Status CreateBackup(BackupJob& job) {
+  RUTILE_RETURN_IF_ERROR(job.Connect());
+  backup::CreateOptions options = job.flags.create;
+  RUTILE_ASSIGN_OR_RETURN(options.scope, ScopeOf(job));
+  options.patience = Milliseconds(job.flags.client.timeout_ms);
+  options.work = job.work;
+  RUTILE_ASSIGN_OR_RETURN(const BackupManifest made,
+                          backup::Create(*job.cluster, job.repository, options));
+  job.Say("backup " + std::to_string(made.timestamp()) + " of " + backup::TimeOf(made.timestamp()) +
+          ": " + SizeOf(made));
+  return {};
+}
+
+Status RunArchive(BackupJob& job) {
+  RUTILE_RETURN_IF_ERROR(job.Connect());
+  job.work.on_progress = [](const backup::Progress&) {};
+  backup::Archive archive(*job.cluster, job.repository,
+                          {.span_bytes = job.flags.create.span_bytes, .work = job.work});
+  if (job.flags.end) return archive.End();
+  RUTILE_RETURN_IF_ERROR(archive.Begin().status());
+  while (true) {
+    const Result<BackupManifest> segment = archive.AddSegment();
+    if (segment.ok()) {
+      job.Say("archived up to " + backup::TimeOf(segment.value().timestamp()) + ": " +
+              SizeOf(segment.value()));
+      RUTILE_RETURN_IF_ERROR(FlushOutput());
+    }
+    // A gap is for a person to see. Nodes and buckets that are away come back.
+    const Code code = segment.status().code();
+    const bool may_pass = code == Code::kUnavailable || code == Code::kDeadlineExceeded;
+    if (job.flags.once || (!segment.ok() && !may_pass)) return segment.status();
+    if (!segment.ok()) job.progress.Note("warning: " + std::string(segment.status().message()));
+    std::this_thread::sleep_for(Seconds(job.flags.every_seconds));
+  }
+}
+
+Status RestoreBackup(BackupJob& job) {
+  backup::RestoreOptions options = job.flags.restore;
+  backup::Choice& choice = options.choice;
+  if (!job.flags.at.empty()) {
+    RUTILE_ASSIGN_OR_RETURN(options.at, ParseMoment(job.flags.at));
+  }
+  RUTILE_ASSIGN_OR_RETURN(const TextFormat format, ParseTextFormat(job.flags.format));
+  std::vector<std::string*> keys = {&choice.prefix, &choice.range.lower, &choice.range.upper};
+  if (choice.to_prefix) keys.push_back(&*choice.to_prefix);
+  for (std::string* key : keys) {
+    RUTILE_ASSIGN_OR_RETURN(*key, ParseBytes(format, *key));
+  }
+  if (choice.range.empty()) return Status(Code::kInvalidArgument, "--end must lie behind --start");
+  choice.keyspace = job.flags.client.keyspace;
+  choice.has_raw = job.flags.keys != "txn";
+  choice.has_transactional = job.flags.keys != "raw";
+  RUTILE_RETURN_IF_ERROR(job.Connect());
+  options.work = job.work;
+  RUTILE_ASSIGN_OR_RETURN(const backup::Restored done,
+                          backup::Restore(*job.cluster, job.repository, options));
+  std::string line = "restored " + std::to_string(done.pairs) + " pairs, " + Mebibytes(done.bytes) +
+                     ", as of " + backup::TimeOf(done.at);
+  if (done.at != done.backup) line += "; raw keys as of " + backup::TimeOf(done.backup);
+  if (done.expired > 0) line += "; " + std::to_string(done.expired) + " had expired";
+  job.Say(line);
+  return {};
+}
+
+Status VerifyBackups(BackupJob& job) {
+  RUTILE_ASSIGN_OR_RETURN(const backup::Verdict verdict,
+                          backup::Verify(job.repository, job.flags.id, job.work));
+  for (const std::string& line : verdict.damage) job.Say(line);
+  if (!verdict.damage.empty()) {
+    return Status(Code::kCorruption,
+                  "there is damage, which later backups would share: make one with --full");
+  }
+  job.Say("whole: " + std::to_string(verdict.backups) + " backups and " +
+          std::to_string(verdict.segments) + " segments of the archive, " +
+          Mebibytes(verdict.bytes));
+  return {};
+}
+
+Status PruneBackups(BackupJob& job) {
+  RUTILE_ASSIGN_OR_RETURN(const backup::Pruned pruned,
+                          backup::Prune(job.repository, job.flags.keep));
+  job.Say("removed " + std::to_string(pruned.backups) + " backups, " +
+          std::to_string(pruned.segments) + " segments of the archive and " +
+          std::to_string(pruned.files) + " files");
+  return {};
+}
+
+Status ListBackups(BackupJob& job) { return PrintBackups(job.repository, job.flags.as_json); }
+
+Status RunBackupCommand(const BackupFlags& flags, Status (*action)(BackupJob&)) {
+  RUTILE_ASSIGN_OR_RETURN(std::unique_ptr<backup::Storage> storage, OpenStorage(flags));
+  backup::Repository repository(std::move(storage));
+  ProgressLine progress;
+  BackupJob job{.flags = flags, .repository = repository, .progress = progress};
+  if (flags.jobs > 0) job.work.threads = flags.jobs;
+  job.work.bytes_a_second = static_cast<std::uint64_t>(flags.mib_a_second * (1 << 20));
+  job.work.on_progress = [&progress](const backup::Progress& now) { progress.Show(now); };
+  job.work.on_note = [&progress](const std::string& line) { progress.Note(line); };
+  return action(job);
+}
+
+void AddPace(CLI::App& command, BackupFlags& flags) {
+  command.add_option("--jobs", flags.jobs, "Ranges at a time (default: two for each node)")
+      ->check(CLI::Range(1, 256));
+  command.add_option("--rate-mib", flags.mib_a_second, "At most so much a second")
+      ->check(CLI::Range(0.001, 1e6));
+}
+
+void AddChoice(CLI::App& command, BackupFlags& flags) {
+  flags.client.AddTo(command);
+  AddPace(command, flags);
+  command.add_option("--keys", flags.keys, "Raw ones, those of transactions, or both")
+      ->check(CLI::IsMember({"all", "raw", "txn"}))
+      ->capture_default_str();
+  command.add_option("--keyspace", flags.client.keyspace, "Only this one (default: all)");
+}
+
+void AddRestoreOptions(CLI::App& command, BackupFlags& flags) {
+  backup::Choice& choice = flags.restore.choice;
+  AddChoice(command, flags);
+  command.add_option("--at", flags.at,
+                     "The id of a backup; with an archive any time (2026-01-31T12:00:00Z), any "
+                     "timestamp, or `latest` (default: the newest backup)");
+  command.add_option("--into-keyspace", choice.into_keyspace, "Instead of one of the same name");
+  command.add_option("--prefix", choice.prefix, "Only keys that begin with it");
+  command.add_option("--start", choice.range.lower, "Only keys from this one on");
+  command.add_option("--end", choice.range.upper, "Only keys below this one");
+  command.add_option("--to-prefix", choice.to_prefix,
+                     "Takes the place of --prefix, or goes in front");
+  command.add_option("--format", flags.format, "Of these: text, hex or escaped")
+      ->capture_default_str();
+  command.add_flag("--overwrite", flags.restore.overwrites,
+                   "Also where there are keys. Those that the backup lacks stay");
+  command
+      .add_option("--region-bytes", flags.restore.region_bytes, "Makes a region for so much each")
+      ->check(CLI::PositiveNumber)
+      ->capture_default_str();
+}
+
+}  // namespace
+
+void AddBackup(CLI::App& app, int* exit_code) {
+  CLI::App* parent = app.add_subcommand("backup", "Backups in a folder or an S3 bucket, and back");
+  parent->require_subcommand(1);
+  const auto flags = std::make_shared<BackupFlags>();
+  const auto add = [&](const char* name, const char* what, Status (*action)(BackupJob&)) {
+    CLI::App* command = parent->add_subcommand(name, what);
+    command
+        ->add_option("LOCATION", flags->location, "A folder on this machine, or s3://BUCKET/PREFIX")
+        ->required();
+    command->add_option("--s3-endpoint", flags->s3.endpoint, "URL of another server than Amazon's")
+        ->envname("AWS_ENDPOINT_URL");
+    command->add_option("--s3-region", flags->s3.region, "Of the bucket")
+        ->envname("AWS_REGION")
+        ->capture_default_str();
+    command->callback([flags, action, exit_code] {
+      if (const Status status = RunBackupCommand(*flags, action); !status.ok())
+        *exit_code = Fail(status);
+    });
+    return command;
+  };
+  const auto files = [&](CLI::App* command) {
+    command->add_option("--file-bytes", flags->create.span_bytes, "Of pairs in one file, about")
+        ->check(CLI::Range(1 << 10, 256 << 20))
+        ->capture_default_str();
+  };
+  CLI::App* create = add("create", "Copies what has changed since the last one", CreateBackup);
+  AddChoice(*create, *flags);
+  create->add_flag("--full", flags->create.is_full, "Shares no file with earlier backups");
+  files(create);
+  AddRestoreOptions(*add("restore", "Writes a backup into a cluster", RestoreBackup), *flags);
+  add("list", "The backups, and how far the archive goes", ListBackups)
+      ->add_flag("--json", flags->as_json, "As JSON");
+  CLI::App* verify =
+      add("verify", "Reads all that a restore would; needs no cluster", VerifyBackups);
+  verify->add_option("--backup", flags->id, "Only the one with this id");
+  AddPace(*verify, *flags);
+  CLI::App* archive =
+      add("archive", "Keeps copying commits, for a restore to any time", RunArchive);
+  flags->client.AddTo(*archive);
+  AddPace(*archive, *flags);
+  archive->add_option("--every-seconds", flags->every_seconds, "Between two segments")
+      ->check(CLI::Range(1, 3600))
+      ->capture_default_str();
+  archive->add_flag("--once", flags->once, "One segment, up to now");
+  archive->add_flag("--end", flags->end, "Nothing more: the cluster need not keep commits for it");
+  files(archive);
+  add("prune", "Removes old backups, and what only they need", PruneBackups)
+      ->add_option("--keep", flags->keep, "So many of the newest stay")
+      ->check(CLI::PositiveNumber)
+      ->required();
+}
+
+}  // namespace rutile::cmd

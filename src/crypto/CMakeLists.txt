@@ -1,0 +1,10 @@
+find_package(OpenSSL 3 REQUIRED)
+
+rutile_library(crypto
+  SOURCES digest.cc encrypted_files.cc file_cipher.cc keyring.cc
+  DEPS base codec env
+  LIBS OpenSSL::Crypto)
+
+rutile_test(crypto
+  SOURCES encryption_test.cc
+  DEPS base crypto env)

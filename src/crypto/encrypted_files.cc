@@ -1,0 +1,178 @@
+#include "crypto/encrypted_files.h"
+
+#include <algorithm>
+#include <atomic>
+#include <utility>
+
+namespace rutile::crypto {
+namespace {
+
+constexpr std::uint64_t kHeader = Keyring::kHeaderBytes;
+constexpr std::uint64_t kSector = FileCipher::kSectorBytes;
+
+std::uint64_t SectorDown(std::uint64_t offset) { return offset / kSector * kSector; }
+std::uint64_t SectorUp(std::uint64_t offset) { return SectorDown(offset + kSector - 1); }
+
+class EncryptedFile : public File {
+ public:
+  // `unwritten`: a header that goes to the file with its first bytes; empty: it has one.
+  EncryptedFile(std::unique_ptr<File> file, FileCipher cipher, std::string unwritten)
+      : file_(std::move(file)), cipher_(std::move(cipher)), unwritten_(std::move(unwritten)) {}
+
+  Result<std::uint64_t> Size() const final {
+    RUTILE_ASSIGN_OR_RETURN(const std::uint64_t size, file_->Size());
+    return size - std::min(size, kHeader);
+  }
+  Status Truncate(std::uint64_t size) final { return file_->Truncate(kHeader + size); }
+  Status Reserve(std::uint64_t size) final { return file_->Reserve(kHeader + size); }
+  Status Sync() final { return file_->Sync(); }
+
+ protected:
+  const FileCipher& cipher() const { return cipher_; }
+  Status WriteEncrypted(std::uint64_t offset, std::string_view bytes) {
+    if (!unwritten_.empty()) RUTILE_RETURN_IF_ERROR(file_->WriteAt(0, unwritten_));
+    unwritten_.clear();
+    return file_->WriteAt(kHeader + offset, bytes);
+  }
+  Status ReadEncrypted(std::uint64_t offset, std::size_t size, std::string* out) const {
+    return file_->ReadInto(kHeader + offset, size, out);
+  }
+
+ private:
+  const std::unique_ptr<File> file_;
+  const FileCipher cipher_;
+  std::string unwritten_;
+};
+
+class StreamFile final : public EncryptedFile {
+ public:
+  using EncryptedFile::EncryptedFile;
+
+  Status WriteAt(std::uint64_t offset, std::string_view data) override {
+    std::string bytes(data);
+    cipher().ApplyStream(offset, bytes);
+    return WriteEncrypted(offset, bytes);
+  }
+  Status ReadInto(std::uint64_t offset, std::size_t size, std::string* out) const override {
+    RUTILE_RETURN_IF_ERROR(ReadEncrypted(offset, size, out));
+    cipher().ApplyStream(offset, *out);
+    return {};
+  }
+};
+
+// A write of part of a sector writes all of it. Disks do that whole or not at all, so a crash does
+// not harm the bytes beside the write.
+class SectorFile final : public EncryptedFile {
+ public:
+  using EncryptedFile::EncryptedFile;
+
+  Status WriteAt(std::uint64_t offset, std::string_view data) override {
+    const std::uint64_t begin = SectorDown(offset), end = offset + data.size();
+    std::string bytes, behind;
+    if (begin < offset) RUTILE_RETURN_IF_ERROR(ReadInto(begin, offset - begin, &bytes));
+    if (end < SectorUp(end)) RUTILE_RETURN_IF_ERROR(ReadInto(end, SectorUp(end) - end, &behind));
+    bytes.resize(offset - begin);
+    bytes.append(data).append(behind).resize(SectorUp(end) - begin);
+    cipher().EncryptSectors(begin, bytes);
+    ++writes_;
+    Status status = WriteEncrypted(begin, bytes);
+    ++writes_;
+    return status;
+  }
+
+  Status ReadInto(std::uint64_t offset, std::size_t size, std::string* out) const override {
+    const std::uint64_t begin = SectorDown(offset);
+    std::uint64_t writes = writes_;
+    RUTILE_RETURN_IF_ERROR(ReadEncrypted(begin, SectorUp(offset + size) - begin, out));
+    out->resize(SectorDown(out->size()));
+    // Who appends writes the last sector again, and half of that does not decrypt.
+    while (!out->empty() && (writes % 2 == 1 || writes != writes_)) {
+      writes = writes_;
+      std::string last;
+      RUTILE_RETURN_IF_ERROR(ReadEncrypted(begin + out->size() - kSector, kSector, &last));
+      out->replace(out->size() - kSector, last.size(), last);
+    }
+    cipher().DecryptSectors(begin, *out);
+    out->erase(0, offset - begin);
+    out->resize(std::min(out->size(), size));
+    return {};
+  }
+
+ private:
+  std::atomic<std::uint64_t> writes_ = 0;  // Odd during one.
+};
+
+class EncryptedFiles final : public FileSystem {
+ public:
+  EncryptedFiles(FileSystem& base, const Keyring& keyring,
+                 std::function<FileUse(const std::string&)> use_of)
+      : base_(base), keyring_(keyring), use_of_(std::move(use_of)) {}
+
+  Result<std::unique_ptr<File>> Open(const std::string& path) override {
+    return Wrap(path, base_.Open(path));
+  }
+  Result<std::unique_ptr<File>> Create(const std::string& path) override {
+    return Wrap(path, base_.Create(path));
+  }
+  Result<std::string> ReadAll(const std::string& path) override {
+    RUTILE_ASSIGN_OR_RETURN(const std::unique_ptr<File> file, Open(path));
+    RUTILE_ASSIGN_OR_RETURN(const std::uint64_t size, file->Size());
+    return file->ReadAt(0, size);
+  }
+  Status Rename(const std::string& from, const std::string& to) override {
+    return base_.Rename(from, to);
+  }
+  Status Remove(const std::string& path) override { return base_.Remove(path); }
+  bool Exists(const std::string& path) override { return base_.Exists(path); }
+  Result<std::vector<std::string>> List(const std::string& directory) override {
+    return base_.List(directory);
+  }
+  Status CreateDirectories(const std::string& path) override {
+    return base_.CreateDirectories(path);
+  }
+  Status SyncDirectory(const std::string& directory) override {
+    return base_.SyncDirectory(directory);
+  }
+  Result<std::unique_ptr<DirectoryLock>> Lock(const std::string& path) override {
+    return base_.Lock(path);
+  }
+  Result<std::uint64_t> FreeBytesIn(const std::string& directory) override {
+    return base_.FreeBytesIn(directory);
+  }
+
+ private:
+  Result<std::unique_ptr<File>> Wrap(const std::string& path,
+                                     Result<std::unique_ptr<File>> opened) const {
+    const FileUse use = use_of_(path);
+    if (!opened.ok() || use == FileUse::kPlain) return opened;
+    std::unique_ptr<File> file = std::move(opened).value();
+    RUTILE_ASSIGN_OR_RETURN(const std::string header, file->ReadAt(0, kHeader));
+    Result<std::optional<FileCipher>> found = keyring_.CipherOf(header);
+    if (!found.ok()) return found.status().WithContext(path);
+    std::optional<FileCipher> cipher = std::move(found).value();
+    std::string unwritten;
+    if (!cipher || (use == FileUse::kRecycled && !keyring_.IsCurrent(header))) {
+      unwritten = keyring_.NewHeader();
+      cipher = keyring_.CipherOf(unwritten).value();
+    }
+    if (use == FileUse::kWrittenOnce) {
+      return std::unique_ptr<File>(
+          new StreamFile(std::move(file), *std::move(cipher), std::move(unwritten)));
+    }
+    return std::unique_ptr<File>(
+        new SectorFile(std::move(file), *std::move(cipher), std::move(unwritten)));
+  }
+
+  FileSystem& base_;
+  const Keyring& keyring_;
+  const std::function<FileUse(const std::string&)> use_of_;
+};
+
+}  // namespace
+
+std::unique_ptr<FileSystem> NewEncryptedFiles(FileSystem& base, const Keyring& keyring,
+                                              std::function<FileUse(const std::string&)> use_of) {
+  return std::make_unique<EncryptedFiles>(base, keyring, std::move(use_of));
+}
+
+}  // namespace rutile::crypto

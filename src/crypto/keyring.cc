@@ -1,0 +1,168 @@
+#include "crypto/keyring.h"
+
+#include <openssl/evp.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "base/trim.h"
+#include "codec/crc32c.h"
+#include "codec/integers.h"
+#include "crypto/digest.h"
+
+namespace rutile::crypto {
+namespace {
+
+constexpr std::string_view kKeysMagic = "rutile-keys 1\n";
+constexpr std::string_view kFileMagic = "RutileE1";
+constexpr std::size_t kKeyBytes = 32, kSaltBytes = 32, kNonceBytes = 12, kTagBytes = 16;
+
+using GcmContext = std::unique_ptr<EVP_CIPHER_CTX, void (*)(EVP_CIPHER_CTX*)>;
+
+// AES-256-GCM in place. Encrypting fills `tag`; decrypting is false unless that fits.
+bool RunGcm(std::string_view key, std::string_view nonce, bool encrypts, std::string* bytes,
+            std::string* tag) {
+  const GcmContext owner(::EVP_CIPHER_CTX_new(), ::EVP_CIPHER_CTX_free);
+  EVP_CIPHER_CTX* const context = owner.get();
+  unsigned char* const data = Writable(bytes->data());
+  const auto exchange_tag = [&](int how) {
+    return ::EVP_CIPHER_CTX_ctrl(context, how, kTagBytes, tag->data()) == 1;
+  };
+  int size = 0;
+  return ::EVP_CipherInit_ex2(context, ::EVP_aes_256_gcm(), Unsigned(key), Unsigned(nonce),
+                              encrypts ? 1 : 0, nullptr) == 1 &&
+         ::EVP_CipherUpdate(context, data, &size, data, static_cast<int>(bytes->size())) == 1 &&
+         (encrypts || exchange_tag(EVP_CTRL_GCM_SET_TAG)) &&
+         ::EVP_CipherFinal_ex(context, data, &size) == 1 &&
+         (!encrypts || exchange_tag(EVP_CTRL_GCM_GET_TAG));
+}
+
+Status SaveKeys(FileSystem& files, const std::string& master,
+                const std::vector<std::string>& keys) {
+  const std::string nonce = SecretBytes(kNonceBytes);
+  std::string sealed, tag(kTagBytes, '\0');
+  for (const std::string& key : keys) sealed += key;
+  const bool is_sealed = RunGcm(master, nonce, true, &sealed, &tag);
+  RUTILE_CHECK(is_sealed, "OpenSSL does not encrypt");
+  const std::string body = nonce + tag + sealed;
+  std::string bytes(kKeysMagic);
+  codec::PutFixed32(&bytes, codec::Crc32c(body));
+  return WriteFileAtomically(files, ".", Keyring::kFileName, bytes + body);
+}
+
+struct FileHeader {
+  std::uint32_t key = 0;
+  std::string_view salt = {};
+};
+
+std::optional<FileHeader> ParseFileHeader(std::string_view bytes) {
+  codec::Reader reader(bytes);
+  if (reader.Raw(kFileMagic.size()) != kFileMagic) return std::nullopt;
+  const FileHeader header{.key = reader.Fixed32(), .salt = reader.Raw(kSaltBytes)};
+  const std::uint32_t checksum =
+      codec::Crc32c(bytes.substr(0, bytes.size() - reader.rest().size()));
+  if (reader.Fixed32() != checksum || !reader.ok()) return std::nullopt;
+  return header;
+}
+
+}  // namespace
+
+Result<MasterKeys> ParseMasterKeys(std::string_view text) {
+  const std::string remedy = "; `openssl rand -hex 32` makes one";
+  MasterKeys keys;
+  for (int number = 1; !text.empty(); ++number) {
+    const std::size_t end = std::min(text.find('\n'), text.size());
+    const std::string_view line = Trim(text.substr(0, end));
+    text.remove_prefix(std::min(end + 1, text.size()));
+    if (line.empty() || line.starts_with('#')) continue;
+    std::optional<std::string> key = FromHex(line);
+    if (!key || key->size() != kKeyBytes) {
+      return Status(Code::kInvalidArgument, "line " + std::to_string(number) +
+                                                " is not a key of 64 hexadecimal digits" + remedy);
+    }
+    keys.push_back(*std::move(key));
+  }
+  if (keys.empty()) return Status(Code::kInvalidArgument, "there is no key in it" + remedy);
+  return keys;
+}
+
+Result<std::unique_ptr<Keyring>> Keyring::Create(FileSystem& files, const MasterKeys& masters) {
+  std::unique_ptr<Keyring> keyring(new Keyring());
+  RUTILE_RETURN_IF_ERROR(keyring->Rotate(files, masters).status());
+  return keyring;
+}
+
+Result<std::unique_ptr<Keyring>> Keyring::Open(FileSystem& files, const MasterKeys& masters) {
+  RUTILE_ASSIGN_OR_RETURN(const std::string bytes, files.ReadAll(kFileName));
+  codec::Reader reader(bytes);
+  const bool has_magic = reader.Raw(kKeysMagic.size()) == kKeysMagic;
+  const std::uint32_t checksum = reader.Fixed32();
+  const bool verifies = codec::Crc32c(reader.rest()) == checksum;
+  const std::string_view nonce = reader.Raw(kNonceBytes);
+  std::string tag(reader.Raw(kTagBytes));
+  if (!has_magic || !verifies || !reader.ok() || reader.rest().empty()) {
+    return Status(Code::kCorruption, std::string(kFileName) +
+                                         " does not verify, and the data cannot be read without "
+                                         "it; restore the file, or replace the node");
+  }
+  for (const std::string& master : masters) {
+    std::string keys(reader.rest());
+    if (!RunGcm(master, nonce, false, &keys, &tag)) continue;
+    std::unique_ptr<Keyring> keyring(new Keyring());
+    keyring->master_ = master;
+    MutexLock lock(keyring->mutex_);
+    for (std::size_t at = 0; at < keys.size(); at += kKeyBytes) {
+      keyring->keys_.push_back(keys.substr(at, kKeyBytes));
+    }
+    return keyring;
+  }
+  return Status(Code::kFailedPrecondition,
+                "the data directory is encrypted with another key; put the key that it had last "
+                "into the key file, on any line");
+}
+
+Result<bool> Keyring::Rotate(FileSystem& files, const MasterKeys& masters) {
+  if (masters.front() == master_) return false;
+  std::vector<std::string> keys;
+  {
+    MutexLock lock(mutex_);
+    keys = keys_;
+  }
+  keys.push_back(SecretBytes(kKeyBytes));
+  // No file names the key before it is on disk.
+  RUTILE_RETURN_IF_ERROR(SaveKeys(files, masters.front(), keys));
+  master_ = masters.front();
+  MutexLock lock(mutex_);
+  keys_ = std::move(keys);
+  return true;
+}
+
+std::string Keyring::NewHeader() const {
+  std::string header(kFileMagic);
+  {
+    MutexLock lock(mutex_);
+    codec::PutFixed32(&header, static_cast<std::uint32_t>(keys_.size() - 1));
+  }
+  header += SecretBytes(kSaltBytes);
+  codec::PutFixed32(&header, codec::Crc32c(header));
+  header.resize(kHeaderBytes);
+  return header;
+}
+
+Result<std::optional<FileCipher>> Keyring::CipherOf(std::string_view header) const {
+  const std::optional<FileHeader> parsed = ParseFileHeader(header);
+  if (!parsed) return std::optional<FileCipher>();
+  MutexLock lock(mutex_);
+  if (parsed->key < keys_.size())
+    return std::optional(FileCipher(keys_[parsed->key], parsed->salt));
+  return Status(Code::kCorruption, "it is encrypted with data key " + std::to_string(parsed->key) +
+                                       ", which " + kFileName + " lacks; is that an older copy?");
+}
+
+bool Keyring::IsCurrent(std::string_view header) const {
+  const std::optional<FileHeader> parsed = ParseFileHeader(header);
+  MutexLock lock(mutex_);
+  return parsed && parsed->key == keys_.size() - 1;
+}
+
+}  // namespace rutile::crypto

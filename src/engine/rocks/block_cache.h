@@ -1,0 +1,24 @@
+#pragma once
+
+#include <cstddef>
+#include <memory>
+
+namespace rocksdb {
+class Cache;
+}
+
+namespace rutile::engine {
+
+// A cache of blocks whose size can change while an engine uses it. Safe from any thread.
+class BlockCache {
+ public:
+  explicit BlockCache(std::size_t bytes);
+
+  void Resize(std::size_t bytes);
+  const std::shared_ptr<rocksdb::Cache>& get() const { return cache_; }
+
+ private:
+  const std::shared_ptr<rocksdb::Cache> cache_;
+};
+
+}  // namespace rutile::engine

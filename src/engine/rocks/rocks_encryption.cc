@@ -1,0 +1,75 @@
+#include "engine/rocks/rocks_encryption.h"
+
+#include <rocksdb/env.h>
+#include <rocksdb/env_encryption.h>
+
+#include <utility>
+
+namespace rutile::engine {
+namespace {
+
+class CipherStream final : public rocksdb::BlockAccessCipherStream {
+ public:
+  explicit CipherStream(crypto::FileCipher cipher) : cipher_(std::move(cipher)) {}
+
+  // RocksDB counts from the beginning of the header.
+  rocksdb::Status Encrypt(std::uint64_t offset, char* data, std::size_t size) override {
+    cipher_.ApplyStream(offset - crypto::Keyring::kHeaderBytes, {data, size});
+    return {};
+  }
+  rocksdb::Status Decrypt(std::uint64_t offset, char* data, std::size_t size) override {
+    return Encrypt(offset, data, size);
+  }
+
+ private:
+  // What the two above would use if they went block by block.
+  std::size_t BlockSize() override { return 1; }
+  void AllocateScratch(std::string& /*scratch*/) override {}
+  rocksdb::Status EncryptBlock(std::uint64_t block, char* data, char* /*scratch*/) override {
+    return Encrypt(block, data, 1);
+  }
+  rocksdb::Status DecryptBlock(std::uint64_t block, char* data, char* /*scratch*/) override {
+    return Decrypt(block, data, 1);
+  }
+
+  const crypto::FileCipher cipher_;
+};
+
+class KeyringProvider final : public rocksdb::EncryptionProvider {
+ public:
+  explicit KeyringProvider(const crypto::Keyring& keyring) : keyring_(keyring) {}
+
+  const char* Name() const override { return "rutile.Keyring"; }
+  std::size_t GetPrefixLength() const override { return crypto::Keyring::kHeaderBytes; }
+  rocksdb::Status CreateNewPrefix(const std::string& /*path*/, char* prefix,
+                                  std::size_t size) const override {
+    keyring_.NewHeader().copy(prefix, size);
+    return {};
+  }
+  rocksdb::Status AddCipher(const std::string& /*name*/, const char* /*key*/, std::size_t /*size*/,
+                            bool /*for_write*/) override {
+    return rocksdb::Status::NotSupported("keys come from the keyring");
+  }
+  rocksdb::Status CreateCipherStream(
+      const std::string& path, const rocksdb::EnvOptions& /*options*/, rocksdb::Slice& prefix,
+      std::unique_ptr<rocksdb::BlockAccessCipherStream>* result) override {
+    auto cipher = keyring_.CipherOf(prefix.ToStringView());
+    if (!cipher.ok()) return rocksdb::Status::Corruption(path, cipher.status().message());
+    // Without a header the file was never synced, or is damaged: its checksums tell which.
+    if (!cipher.value()) cipher = keyring_.CipherOf(keyring_.NewHeader());
+    *result = std::make_unique<CipherStream>(*std::move(cipher).value());
+    return {};
+  }
+
+ private:
+  const crypto::Keyring& keyring_;
+};
+
+}  // namespace
+
+std::shared_ptr<rocksdb::Env> NewEncryptedRocksEnv(const crypto::Keyring& keyring) {
+  return std::shared_ptr<rocksdb::Env>(rocksdb::NewEncryptedEnv(
+      rocksdb::Env::Default(), std::make_shared<KeyringProvider>(keyring)));
+}
+
+}  // namespace rutile::engine

@@ -1,0 +1,30 @@
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "base/status.h"
+
+namespace rutile::placement {
+
+// What operators have set for the whole cluster. It means nothing to placement.
+struct Settings {
+  std::uint64_t revision = 0;  // Counts the changes.
+  std::map<std::string, std::string, std::less<>> values = {};
+
+  std::optional<std::string> Find(std::string_view name) const {
+    const auto found = values.find(name);
+    return found == values.end() ? std::nullopt : std::optional(found->second);
+  }
+  friend bool operator==(const Settings&, const Settings&) = default;
+};
+
+// docs/formats/placement.md.
+std::string EncodeSettings(const Settings& settings);
+Result<Settings> DecodeSettings(std::string_view bytes);
+
+}  // namespace rutile::placement

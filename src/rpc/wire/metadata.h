@@ -1,0 +1,24 @@
+#pragma once
+
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+namespace rutile::rpc {
+
+// Further headers of a call, with names in lower case.
+using Metadata = std::vector<std::pair<std::string, std::string>>;
+
+// A token is shown as "authorization: Bearer TOKEN".
+inline constexpr std::string_view kAuthorization = "authorization";
+inline constexpr std::string_view kBearer = "Bearer ";
+inline constexpr std::string_view kOnBehalfOf = "rutile-on-behalf-of";
+
+// None for an empty token.
+inline Metadata ShowingToken(const std::string& token) {
+  if (token.empty()) return {};
+  return {{std::string(kAuthorization), std::string(kBearer) + token}};
+}
+
+}  // namespace rutile::rpc

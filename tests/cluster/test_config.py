@@ -1,0 +1,78 @@
+"""`rutile config`, and nodes that size themselves."""
+import json
+import os
+import pathlib
+import re
+
+from harness import ClusterTest, endpoints, run, wait_until
+
+MANUAL = pathlib.Path(__file__).resolve().parents[2] / 'docs/operations/configuration.md'
+
+
+class Config(ClusterTest):
+    def shown(self, at, name):
+        nodes = json.loads(self.assert_ok(run('config', 'show', name, '--json', at=at)).stdout)
+        return {node: settings[name] for node, settings in nodes.items()}
+
+    def test_there_are_at_most_forty_settings_and_the_manual_has_each(self):
+        settings = dict(re.findall(r'^(\S+) +(live|next start|per node)', run('config', 'explain').stdout, re.M))
+        self.assertTrue(20 < len(settings) <= 40, settings)
+        described = {name: change for names, change in
+                     re.findall(r'^\| (`.*?) \| (live|next start|per node)', MANUAL.read_text(), re.M)
+                     for name in re.findall('`(.*?)`', names)}
+        self.assertEqual(described, settings)
+        self.assertIn('at once', self.assert_ok(run('config', 'explain', 'gc_life_ms')).stdout)
+        self.assert_error(run('config', 'explain', 'gc'), 2, 'gc-life-ms')
+
+    def test_a_file_is_checked_without_a_node(self):
+        self.assert_ok(run('config', 'check', '--config', self.file('good.toml', 'log-level = "warn"\n')))
+        self.assert_error(run('config', 'check', '--config', self.file('bad.toml', 'log-levle = "warn"\n')), 2,
+                          'log-levle')
+
+    def test_a_change_holds_at_once_on_all_nodes_and_after_restarts(self):
+        nodes = self.serving_cluster()
+        at = endpoints(nodes)
+        self.assert_ok(run('put', 'k', 'x' * 100, at=at))
+        nodes[2].stop()
+        self.assert_ok(run('config', 'set', 'max-value-bytes', '10', at=at))
+        self.assert_error(run('put', 'k', 'x' * 100, at=at), 2, '10')
+        self.assert_ok(run('config', 'set', 'late-log-ms', '700', at=at))
+        self.assertEqual(self.shown(at, 'late-log-ms')['n1'], {'value': '500', 'origin': 'default', 'next_value': '700'})
+
+        nodes[0].kill()
+        nodes[0].flags += ('--max-value-bytes', '20')
+        for node in (nodes[0], nodes[2]):
+            node.start().await_listening()
+        wanted = {'value': '10', 'origin': 'cluster'}
+        wait_until('all to know', lambda: self.shown(at, 'max-value-bytes')
+                   == {'n1': {'value': '20', 'origin': 'flag'}, 'n2': wanted, 'n3': wanted})
+        self.assertEqual(self.shown(at, 'late-log-ms')['n1'], {'value': '700', 'origin': 'cluster'})
+        self.assert_ok(run('config', 'unset', 'max-value-bytes', at=at))
+        self.assertEqual(self.shown(at, 'max-value-bytes')['n2']['origin'], 'default')
+
+    def test_regions_follow_a_new_size_without_a_restart(self):
+        node = self.serving()
+        self.assert_ok(run('config', 'set', 'region-bytes', '300000', at=node.address))
+        self.assert_ok(run('batch-put', '-', at=node.address,
+                           stdin=''.join(f'row{i:05}\t{i:0500}\n' for i in range(3000))))
+        wait_until('the region to be cut', lambda: len(node.status()['replicas']) > 3)
+
+    def test_what_a_node_could_not_run_with_is_refused(self):
+        at = self.serving().address
+        for name, value, word in (('gc-life-ms', '5', '1000'), ('log-level', 'loud', 'debug'),
+                                  ('max-key-bytes', 'many', 'many'), ('data', '/tmp', 'for each node'),
+                                  ('log-memory-bytes', '1', 'four times'), ('colour', 'red', 'no setting')):
+            with self.subTest(name=name):
+                self.assert_error(run('config', 'set', name, value, at=at), 2, word)
+        self.assertNotIn('(cluster', self.assert_ok(run('config', 'show', at=at)).stdout)
+
+    def test_a_larger_machine_gets_more_threads(self):
+        threads = []
+        for processors in ('1', '32'):
+            node = self.serving(processors, '--processors', processors)
+            self.assert_ok(run('region', 'split', '2', '--at', 'm', at=node.address))
+            self.assert_ok(run('batch-put', '-', at=node.address, stdin='a\t1\nz\t2\n'))
+            self.assert_ok(run('scan', at=node.address), 'a\t1\nz\t2\n')
+            threads.append(len(os.listdir(f'/proc/{node.process.pid}/task')))
+            self.assertEqual(node.stop(), 0)
+        self.assertGreater(threads[1], threads[0] + 8)
