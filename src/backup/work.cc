@@ -7,10 +7,13 @@
 #include <utility>
 #include <vector>
 
+#include "env/posix/thread_priority.h"
+
 namespace rutile::backup {
 namespace {
 
 constexpr Duration kTendEvery = Milliseconds(200);
+constexpr int kNice = 10;
 
 }  // namespace
 
@@ -28,6 +31,7 @@ Status Work::Run(std::size_t count, const std::function<Status(std::size_t)>& jo
   std::vector<std::jthread> threads(running);
   for (std::jthread& thread : threads) {
     thread = std::jthread([&] {
+      posix::RunInBackground(kNice);  // The command often runs beside a node.
       for (std::size_t i = next++; i < count && !has_failed_; i = next++) take(job(i));
       const std::lock_guard lock(mutex);
       if (--running == 0) ended.notify_one();
