@@ -135,9 +135,15 @@ Status DropTables(const RocksFamily& family, const std::string& begin, const std
   const rocksdb::RangePtr range(&lower, end.empty() ? nullptr : &upper);
   const rocksdb::Status status =
       rocksdb::DeleteFilesInRanges(&db, family.handle, &range, 1, /*include_end=*/false);
-  if (!status.ok()) return FromRocks(status, family.directory);
-  // That leaves the uppermost level, whose files go one by one, the oldest first, if there is
-  // nothing below them.
+  return FromRocks(status, family.directory);
+}
+
+// They go one by one, the oldest first, if there is nothing below them.
+Status DropUppermostTables(const RocksFamily& family, const std::string& begin,
+                           const std::string& end) {
+  rocksdb::DB& db = family.db;
+  // RocksDB would let a compaction choose a file that it is deleting, and fail for good then.
+  RUTILE_RETURN_IF_ERROR(FromRocks(db.PauseBackgroundWork(), family.directory));
   rocksdb::ColumnFamilyMetaData metadata;
   db.GetColumnFamilyMetaData(family.handle, &metadata);
   const std::vector<rocksdb::SstFileMetaData>& newest_first = metadata.levels.front().files;
@@ -145,7 +151,7 @@ Status DropTables(const RocksFamily& family, const std::string& begin, const std
     const bool inside = file->smallestkey >= begin && (end.empty() || file->largestkey < end);
     if (!inside || !DropTable(db, file->name)) break;
   }
-  return {};
+  return FromRocks(db.ContinueBackgroundWork(), family.directory);
 }
 
 }  // namespace rutile::engine

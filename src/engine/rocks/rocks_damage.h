@@ -55,7 +55,10 @@ class RocksScrub {
 };
 
 // Removes the table files that have nothing but keys of [begin, end), unread. An empty `end` means
-// the end of the family. Files that are being compacted stay.
+// the end of the family. Files that are being compacted stay, and so do those of level 0.
 Status DropTables(const RocksFamily& family, const std::string& begin, const std::string& end);
+// Those of level 0. It waits for all compactions, so it is for files that cannot be read.
+Status DropUppermostTables(const RocksFamily& family, const std::string& begin,
+                           const std::string& end);
 
 }  // namespace rutile::engine

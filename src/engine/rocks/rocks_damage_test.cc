@@ -308,6 +308,33 @@ TEST_P(DamagedTable, IsDiscardedWithWhatItHad) {
 
 INSTANTIATE_TEST_SUITE_P(Levels, DamagedTable, ::testing::Bool());
 
+// RocksDB lets a compaction choose a file of the uppermost level while it deletes that one, and
+// takes no more writes after that.
+TEST(RocksDamage, FilesAreDroppedWhileCompactionsChooseTheirs) {
+  TemporaryDirectory directory;
+  const auto engine = OpenRocksEngine({.directory = directory.path(),
+                                       .overrides = "level0_file_num_compaction_trigger=2"})
+                          .value();
+  std::atomic<bool> is_over = false;
+  std::thread dropper([&] {
+    for (int i = 0; !is_over; ++i) {
+      const Status status = i % 2 == 0 ? engine->DropFiles(Family::kDefault, "", "")
+                                       : engine->Discard(Family::kDefault, "", "");
+      ASSERT_TRUE(status.ok()) << status.ToString();
+    }
+  });
+  Status status;
+  for (int i = 0; i < 200 && status.ok(); ++i) {
+    WriteBatch batch;
+    batch.Put(Family::kDefault, "key", "value");
+    status = engine->Write(batch);
+    if (status.ok()) status = engine->Flush();
+  }
+  is_over = true;
+  dropper.join();
+  EXPECT_TRUE(status.ok()) << status.ToString();
+}
+
 TEST(RocksOldRanges, AreHeededAndThenRemoved) {
   TemporaryDirectory directory;
   const Model model = EarlierDatabase(directory.path()).Fill();

@@ -201,6 +201,7 @@ class RocksEngine final : public KvEngine {
     RUTILE_RETURN_IF_ERROR(health_->Check());
     while (true) {
       RUTILE_RETURN_IF_ERROR(DropTables(Of(family), begin, end));
+      RUTILE_RETURN_IF_ERROR(DropUppermostTables(Of(family), begin, end));
       Status status = KvEngine::Discard(family, begin, end);
       if (status.code() != Code::kCorruption || attempts-- == 0) return status;
       // A damaged file may be in a compaction, which fails.
