@@ -3,6 +3,7 @@
 #include <cstdio>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "cmd/commands.h"
@@ -15,6 +16,22 @@ int EndOutput(int exit_code) {
   if (status.ok()) return exit_code;
   const int code = rutile::cmd::Fail(status);
   return exit_code == rutile::cmd::kExitOk ? code : exit_code;
+}
+
+// CLI11 reads the variables of commands that were not asked for, too. Siblings share their flags,
+// so a variable would win over the command line.
+void ReadVariablesOnlyIfChosen(CLI::App& command) {
+  std::vector<std::pair<CLI::Option*, std::string>> variables;
+  for (CLI::Option* option : command.get_options()) {
+    variables.emplace_back(option, option->get_envname());
+    option->envname("");
+  }
+  command.preparse_callback([variables = std::move(variables)](std::size_t /*words*/) {
+    for (const auto& [option, name] : variables) option->envname(name);
+  });
+  for (CLI::App* below : command.get_subcommands([](CLI::App*) { return true; })) {
+    ReadVariablesOnlyIfChosen(*below);
+  }
 }
 
 }  // namespace
@@ -48,6 +65,7 @@ int main(int argc, char** argv) {
   rutile::cmd::AddBench(app, &exit_code);
   rutile::cmd::AddSim(app, &exit_code);
   rutile::cmd::RefuseEmptyOptions(app);
+  ReadVariablesOnlyIfChosen(app);
   // `rutile help get` is `rutile get --help`.
   std::vector<const char*> words(argv, argv + argc);
   if (words.size() > 1 && std::string_view(words[1]) == "help") {

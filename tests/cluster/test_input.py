@@ -129,6 +129,13 @@ class Commands(ClusterTest):
                 self.assert_error(run(*command), 2, command[-2] + ': is empty')
         self.assert_error(run('keyspace', 'create', ''), 2, 'NAME: is empty')
 
+    def test_a_flag_wins_over_its_variable(self):
+        at, nobody = self.serving().address, f'127.0.0.1:{free_port()}'
+        for command in (('put', 'k', 'v'), ('node', 'list'), ('config', 'show'), ('region', 'split', '2', '--at', 'm'),
+                        ('backup', 'create', self.path('backups'))):
+            with self.subTest(command=command):
+                self.assert_ok(run(*command, '--endpoint', at, at=nobody))
+
     def test_files_of_pairs_that_cannot_be_read(self):
         at = self.serving().address
         self.assert_error(run('batch-put', self.path('absent'), at=at), 2,
