@@ -131,7 +131,7 @@ class Commands(ClusterTest):
 
     def test_a_flag_wins_over_its_variable(self):
         at, nobody = self.serving().address, f'127.0.0.1:{free_port()}'
-        for command in (('put', 'k', 'v'), ('node', 'list'), ('config', 'show'), ('region', 'split', '2', '--at', 'm'),
+        for command in (('put', 'k', 'v'), ('node', 'replicas', '1'), ('region', 'split', '2', '--at', 'm'),
                         ('backup', 'create', self.path('backups'))):
             with self.subTest(command=command):
                 self.assert_ok(run(*command, '--endpoint', at, at=nobody))
