@@ -80,7 +80,7 @@ func Start(ctx context.Context, binary string) (*Cluster, error) {
 		return nil, err
 	}
 	c := &Cluster{binary: binary, dir: dir, API: apiVersion()}
-	if os.Getenv(secureFlag) != "" {
+	if c.IsSecure() {
 		if c.flags, err = secure(dir); err != nil {
 			return nil, err
 		}
@@ -106,7 +106,13 @@ func Start(ctx context.Context, binary string) (*Cluster, error) {
 			return nil, err
 		}
 	}
-	if err := c.WaitReady(ctx); err != nil {
+	if c.IsSecure() {
+		err = c.admitClients(ctx)
+	}
+	if err == nil {
+		err = c.WaitReady(ctx)
+	}
+	if err != nil {
 		c.KillAll()
 		return nil, fmt.Errorf("%w\n%s", err, c.LogTails())
 	}
@@ -133,6 +139,7 @@ func (c *Cluster) HasKeyspaces() bool { return c.API == kvrpcpb.APIVersion_V2 }
 func (c *Cluster) Run(ctx context.Context, args ...string) (string, error) {
 	cmd := exec.CommandContext(ctx, c.binary, args...)
 	cmd.Env = append(os.Environ(), "RUTILE_ENDPOINTS="+strings.Join(c.Endpoints(), ","))
+	cmd.Env = append(cmd.Env, c.credentials()...)
 	output, err := cmd.CombinedOutput()
 	return string(output), err
 }
