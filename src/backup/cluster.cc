@@ -15,9 +15,9 @@ constexpr char kCutCall[] = "/rutile.Backup/Cut";
 constexpr char kExportCall[] = "/rutile.Backup/Export";
 
 template <class Response>
-void CallNode(client::Channel& channel, const char* method, std::string request, Duration timeout,
-              std::function<void(Result<Response>)> done) {
-  channel.Call(method, std::move(request), timeout,
+void CallNode(client::Channel& channel, const char* method, const std::string& request,
+              Duration timeout, std::function<void(Result<Response>)> done) {
+  channel.Call(method, request, timeout,
                [done = std::move(done)](Status status, const std::string& bytes) {
                  // It is not the disk that has failed.
                  if (status.code() == Code::kIoError) {

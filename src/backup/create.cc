@@ -41,7 +41,7 @@ class Copier {
     RUTILE_ASSIGN_OR_RETURN(const std::vector<Chore> chores, Plan());
     RUTILE_ASSIGN_OR_RETURN(const std::uint64_t total, Measure(cluster_, left_));
     work_.emplace(options_.work, total);
-    const Status status = work_->Run(
+    Status status = work_->Run(
         chores.size(), [&](std::size_t i) { return Do(chores[i]); }, [this] { return Tend(); });
     Sort(manifest_.mutable_spans());
     // What has failed first tells more.

@@ -4,6 +4,7 @@
 
 #include <array>
 #include <charconv>
+#include <cmath>
 #include <cstdio>
 #include <ctime>
 #include <nlohmann/json.hpp>
@@ -123,7 +124,7 @@ void ProgressLine::Show(const backup::Progress& progress) {
   std::fprintf(stderr, "%.0f %%, %s, %s/s", 100 * progress.fraction,
                Mebibytes(progress.bytes).c_str(), Mebibytes(rate).c_str());
   if (progress.fraction > 0) {
-    const auto left = static_cast<long>(seconds / progress.fraction - seconds + 0.5);
+    const auto left = std::lround(seconds / progress.fraction - seconds);
     std::fprintf(stderr, ", %ld:%02ld:%02ld to go", left / 3600, left / 60 % 60, left % 60);
   }
   is_shown_ = is_terminal_;

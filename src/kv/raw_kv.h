@@ -95,7 +95,7 @@ struct Done {};
 class RawKv {
  public:
   // Both outlive the object.
-  RawKv(store::Store& store, const Clock& clock, RawLimits limits,
+  RawKv(store::Store& store, const Clock& clock, const RawLimits& limits,
         codec::ApiVersion api = codec::ApiVersion::kV1)
       : store_(store), clock_(clock), limits_(limits), api_(api) {}
 
