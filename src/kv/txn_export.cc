@@ -159,7 +159,7 @@ bool EndsAtLockInMemory(const store::Region& region, const mvcc::LockMap& locks,
 
 template <class Walk>
 void ExportBy(TxnKv& kv, const store::RequestHeader& header, std::unique_ptr<Walk> walk,
-              mvcc::View view, TxnDone<ExportPage> done) {
+              mvcc::View&& view, TxnDone<ExportPage> done) {
   const KeyRange range = walk->writer().range();
   const auto page = std::make_shared<ExportPage>();
   kv.Walk(

@@ -108,7 +108,8 @@ class TxnKv {
   using Items = std::vector<mvcc::Scanner::Item>;
 
   // Terms as for TxnScheduler, and for MaxTimestampSync.
-  TxnKv(store::Store& store, Executor& executor, TxnLimits limits, TimestampSource timestamps = {})
+  TxnKv(store::Store& store, Executor& executor, const TxnLimits& limits,
+        TimestampSource timestamps = {})
       : store_(store),
         executor_(executor),
         limits_(limits),
