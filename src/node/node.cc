@@ -156,12 +156,13 @@ std::unique_ptr<store::StateMachine> Node::MachineOf(const store::Region& region
 }
 
 void Node::OpenServices(const Environment& environment) {
+  Executor* const reads = environment.executors.reads;
   cuts_ = std::make_unique<kv::RawCuts>(
       kv::RawCuts::Options{.is_encoded = options_.identity.api == codec::ApiVersion::kV2},
       kv::RawCuts::Parts{.store = *store_,
                          .engine = *engine_,
                          .writes = raw_->hold(),
-                         .executor = *environment.executors.reads,
+                         .executor = reads != nullptr ? *reads : executor_,
                          .clock = cluster_clock_});
   // No process of this node asks a thousand times a millisecond, all its life long.
   constexpr int kIdsBits = 10;
