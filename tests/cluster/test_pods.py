@@ -66,6 +66,10 @@ class Pods(ClusterTest):
             self.assertEqual(pods[ordinal].wait(), 0)
             pods[ordinal] = self.start(ordinal)
             wait_until('the pod to be back', lambda: run('status', at=SERVICE).returncode == 0)
+        # A node that has just started counts only those that it has heard from.
+        wait_until('all to hear from all', lambda: all(
+            node['status'] and all(member['silent_seconds'] is not None for member in node['status']['members'])
+            for node in json.loads(run('status', '--json', at=SERVICE).stdout)['nodes']))
         self.assert_ok(run('node', 'remove', 'rutile-3', at=SERVICE))
         self.assertEqual(pods[3].wait(), 0)
         self.assertEqual(self.start(3).wait(), 1)  # Its volume stays out.
