@@ -281,6 +281,7 @@ void RawKv::BatchGet(const store::RequestHeader& header, std::vector<std::string
 
 void RawKv::Propose(const store::RequestHeader& header, store::Command command,
                     store::WriteDone done) {
+  // NOLINTNEXTLINE(clang-analyzer-cplusplus.NewDeleteLeaks): the hold owns it until it has run.
   hold_.Pass([this, header, command = std::move(command), done = std::move(done)]() mutable {
     store_.Write(header, std::move(command), std::move(done));
   });

@@ -512,6 +512,7 @@ void TxnKv::Act(const store::RequestHeader& header, Request request, F act, TxnD
   };
   const auto acting = std::make_shared<Acting>();
   // All but a prewrite end a transaction, or find out whether it has ended.
+  // NOLINTNEXTLINE(performance-unnecessary-copy-initialization): the next line changes it.
   store::RequestHeader with_reserve = header;
   if constexpr (!std::is_same_v<Request, txn::PrewriteRequest>) with_reserve.uses_reserve = true;
   scheduler_.Run(
