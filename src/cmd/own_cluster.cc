@@ -8,6 +8,7 @@
 
 #include "base/host_port.h"
 #include "client/await.h"
+#include "client/placement_calls.h"
 #include "env/posix/posix_clock.h"
 #include "env/posix/posix_files.h"
 #include "node/known_nodes.h"
@@ -158,7 +159,7 @@ class Joining {
       request.set_wall_ms(finder_.clock.WallMillis());
       Result<JoinResponse> answer = Call(request);
       const bool answer_came = answer.ok();
-      if (answer.status().code() == Code::kFailedPrecondition) {  // Its secret is not theirs.
+      if (client::IsDenial(answer.status())) {  // Its secret is not theirs.
         return answer.status().WithContext("--join " + options_.join);
       }
       const bool may_pass = !answer_came || answer.value().try_again();
