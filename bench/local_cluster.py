@@ -26,11 +26,12 @@ class Cluster:
         self.nodes: list[Node] = []
         self._status_ports: dict[str, int] = {}
 
-    def add(self, name: str, *flags: str, port: int | None = None) -> Node:
+    def add(self, name: str, *flags: str, port: int | None = None, program: str | None = None) -> Node:
         """Starts a node, and does not wait for it."""
         self._status_ports[name] = harness.free_port()
         self.nodes.append(harness.Node(f'{self.directory}/{name}', *flags, *self.flags, '--status-listen',
                                        f'127.0.0.1:{self._status_ports[name]}', name=name, port=port))
+        self.nodes[-1].program = program
         return self.nodes[-1].start()
 
     def running(self) -> list[Node]:
@@ -61,15 +62,17 @@ class Cluster:
 
 
 @contextlib.contextmanager
-def started(size: int, *flags: str, founders: tuple[str, ...] = ()) -> typing.Iterator[Cluster]:
-    """`flags` are for all nodes, `founders` for those that the cluster begins with."""
+def started(size: int, *flags: str, founders: tuple[str, ...] = (),
+            program: str | None = None) -> typing.Iterator[Cluster]:
+    """`flags` are for all nodes, `founders` for those that the cluster begins with. These run `program`, if it is
+    another than this one."""
     with tempfile.TemporaryDirectory(dir='/var/tmp') as scratch:
         cluster = Cluster(scratch, flags)
         ports = {f'n{i + 1}': harness.free_port() for i in range(size)}
         members = ','.join(f'{name}=127.0.0.1:{port}' for name, port in ports.items())
         try:
             for name, port in ports.items():
-                cluster.add(name, '--cluster', members, *founders, port=port)
+                cluster.add(name, '--cluster', members, *founders, port=port, program=program)
             for node in cluster.nodes:
                 node.await_listening()
             yield cluster
