@@ -4,7 +4,7 @@ import os
 import pathlib
 import re
 
-from harness import ClusterTest, endpoints, run, wait_until
+from harness import ClusterTest, endpoints, free_port, page, run, wait_until
 
 MANUAL = pathlib.Path(__file__).resolve().parents[2] / 'docs/operations/configuration.md'
 
@@ -56,6 +56,17 @@ class Config(ClusterTest):
         self.assert_ok(run('batch-put', '-', at=node.address,
                            stdin=''.join(f'row{i:05}\t{i:0500}\n' for i in range(3000))))
         wait_until('the region to be cut', lambda: len(node.status()['replicas']) > 3)
+
+    def test_garbage_is_collected_at_a_new_interval_without_a_restart(self):
+        port = free_port()
+        at = self.serving('data', '--status-listen', f'127.0.0.1:{port}').address
+
+        def rounds():
+            return sum(map(int, re.findall(rb'^rutile_gc_rounds_total\S* (\d+)$', page(port, '/metrics'), re.M)))
+        for interval in ('100', '101', '102'):
+            before = rounds()
+            self.assert_ok(run('config', 'set', 'gc-interval-ms', interval, at=at))
+            wait_until('more rounds', lambda: rounds() > before + 1)
 
     def test_what_a_node_could_not_run_with_is_refused(self):
         at = self.serving().address
