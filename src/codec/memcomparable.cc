@@ -1,6 +1,7 @@
 #include "codec/memcomparable.h"
 
 #include <algorithm>
+#include <cstring>
 
 namespace rutile::codec {
 namespace {
@@ -25,24 +26,31 @@ std::string EncodeMemcomparable(std::string_view bytes) {
 
 std::optional<std::string> TakeMemcomparable(std::string_view* input) {
   std::string out;
-  out.reserve(input->size() / (kGroupBytes + 1) * kGroupBytes);
-  for (std::string_view rest = *input; rest.size() > kGroupBytes;) {
-    const std::string_view group = rest.substr(0, kGroupBytes);
-    const std::size_t filling =
-        static_cast<std::size_t>(kFullGroup - static_cast<unsigned char>(rest[kGroupBytes]));
-    rest.remove_prefix(kGroupBytes + 1);
-    if (filling > kGroupBytes) return std::nullopt;
-    const std::string_view filled = group.substr(kGroupBytes - filling);
-    if (std::any_of(filled.begin(), filled.end(), [](char c) { return c != '\0'; })) {
-      return std::nullopt;
-    }
-    out += group.substr(0, kGroupBytes - filling);
-    if (filling > 0) {
-      *input = rest;
-      return out;
-    }
+  if (!TakeMemcomparable(input, &out)) return std::nullopt;
+  return out;
+}
+
+bool TakeMemcomparable(std::string_view* input, std::string* out) {
+  std::size_t groups = 0;
+  std::size_t filling = 0;
+  while (filling == 0) {
+    const std::size_t end = ++groups * (kGroupBytes + 1);
+    if (end > input->size()) return false;
+    filling = kFullGroup - std::size_t{static_cast<unsigned char>((*input)[end - 1])};
   }
-  return std::nullopt;
+  if (filling > kGroupBytes) return false;
+  const std::size_t taken = groups * (kGroupBytes + 1);
+  const std::string_view filled = input->substr(taken - 1 - filling, filling);
+  if (std::ranges::any_of(filled, [](char c) { return c != '\0'; })) return false;
+  out->resize(groups * kGroupBytes - filling);
+  char* to = out->data();
+  const char* from = input->data();
+  for (; groups > 1; --groups, to += kGroupBytes, from += kGroupBytes + 1) {
+    std::memcpy(to, from, kGroupBytes);
+  }
+  std::memcpy(to, from, kGroupBytes - filling);
+  input->remove_prefix(taken);
+  return true;
 }
 
 std::string FirstMemcomparableFrom(std::string_view place) {

@@ -16,6 +16,8 @@ std::string EncodeMemcomparable(std::string_view bytes);
 // Takes one encoded string from the front of `input`; nothing, and `input` as it was, when there is
 // none.
 std::optional<std::string> TakeMemcomparable(std::string_view* input);
+// Likewise, into a buffer that is used again. False: there is none.
+bool TakeMemcomparable(std::string_view* input, std::string* out);
 
 // The first string whose encoded form is not below `place`, which may be anything.
 std::string FirstMemcomparableFrom(std::string_view place);

@@ -1,5 +1,6 @@
 rutile_library(mvcc
-  SOURCES backward_scanner.cc changed_keys.cc garbage.cc garbage_sieve.cc inspect.cc keys.cc lock_scan.cc reader.cc records.cc scanner.cc value_cursor.cc
+  SOURCES backward_scanner.cc changed_keys.cc garbage.cc garbage_sieve.cc inspect.cc keys.cc lock_scan.cc ranges_reader.cc
+          reader.cc records.cc scanner.cc value_cursor.cc
   DEPS base codec engine)
 
 rutile_test(mvcc

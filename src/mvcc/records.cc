@@ -148,6 +148,17 @@ std::string EncodeWrite(const Write& write) {
   return out;
 }
 
+std::optional<std::string_view> ShortValueOf(std::string_view write) {
+  if (!write.starts_with(static_cast<char>(Write::Kind::kPut))) return std::nullopt;
+  std::size_t at = 1;
+  while (at < write.size() && (write[at] & 0x80) != 0) ++at;  // Over the start timestamp.
+  if (at + 1 >= write.size() || write[at + 1] != kShortValue) return std::nullopt;
+  codec::Reader reader(write.substr(at + 2));
+  const std::string_view value = reader.Bytes();
+  if (!reader.Done()) return std::nullopt;
+  return value;
+}
+
 Result<Write> DecodeWrite(std::string_view bytes) {
   codec::Reader reader(bytes);
   Write write;

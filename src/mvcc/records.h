@@ -1,5 +1,6 @@
 #pragma once
 
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -14,5 +15,8 @@ std::string EncodeLock(const Lock& lock);
 Result<Lock> DecodeLock(std::string_view bytes);
 std::string EncodeWrite(const Write& write);
 Result<Write> DecodeWrite(std::string_view bytes);
+// The value of the usual record, a put that has a short one and nothing else, without a copy.
+// Nothing: it takes DecodeWrite().
+std::optional<std::string_view> ShortValueOf(std::string_view write);
 
 }  // namespace rutile::mvcc

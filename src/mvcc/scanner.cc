@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "codec/keys.h"
+#include "codec/memcomparable.h"
 #include "mvcc/keys.h"
 #include "mvcc/records.h"
 
@@ -67,6 +68,32 @@ Result<std::optional<Scanner::Item>> Scanner::Next() {
     }
     return std::optional<Item>(std::move(pair));
   }
+}
+
+std::size_t Scanner::ShowPlainPairs(std::size_t most, PairTaker& taker) {
+  if (direction_ != Direction::kForward || (!locks_->Valid() && !locks_->status().ok())) return 0;
+  const std::optional<std::string_view> locked =
+      locks_->Valid() ? std::optional(locks_->key()) : std::nullopt;
+  std::size_t shown = 0;
+  lock_key_.clear();
+  while (writes_->Valid()) {
+    const std::optional<VersionKeyParts> parts = SplitVersionKey(writes_->key());
+    if (!parts) break;
+    if (parts->lock_key == lock_key_) {
+      SkipVersions(lock_key_);
+      continue;
+    }
+    if (shown == most || parts->timestamp > options_.view.at) break;
+    if (locked && *locked <= parts->lock_key) break;
+    const std::optional<std::string_view> value = ShortValueOf(writes_->value());
+    std::string_view encoded = codec::UserKey(parts->lock_key);
+    if (!value || !codec::TakeMemcomparable(&encoded, &user_key_) || !encoded.empty()) break;
+    taker.Take(user_key_, options_.key_only ? std::string_view() : *value);
+    ++shown;
+    lock_key_ = parts->lock_key;
+    writes_->Next();
+  }
+  return shown;
 }
 
 std::optional<Timestamp> Scanner::RecordOf(std::string_view lock_key) const {

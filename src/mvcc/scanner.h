@@ -16,6 +16,13 @@
 
 namespace rutile::mvcc {
 
+// Who is shown pairs without getting a copy of them. The views are valid during the call.
+class PairTaker {
+ public:
+  virtual ~PairTaker() = default;
+  virtual void Take(std::string_view key, std::string_view value) = 0;
+};
+
 // What a transaction reads in a range: the pairs in order of their keys, up or down, and in between
 // the locks that keep it from knowing a key. Two iterators, over locks and over writes, walk side
 // by side, and one over long values behind them.
@@ -46,6 +53,10 @@ class Scanner {
 
   // The next pair or lock; nothing at the end. After an error it must not be called again.
   Result<std::optional<Item>> Next();
+  // A faster way over the usual keys of a scan upwards, which have no lock and whose newest record
+  // is a put in view with a short value. Stops before any other key, which is left to Next(), and
+  // after `most`. Returns how many it has shown. They do not count for Allow(), or as samples.
+  std::size_t ShowPlainPairs(std::size_t most, PairTaker& taker);
   // Next() looks at so many keys from now on, and then returns nothing though there may be more:
   // has_paused() tells. It goes on from there when more are allowed. Without this: any number.
   void Allow(std::size_t keys) {
@@ -91,6 +102,7 @@ class Scanner {
   const std::unique_ptr<engine::Iterator> locks_;
   const std::unique_ptr<engine::Iterator> writes_;
   std::string lock_key_ = {};  // Of the key that is being read.
+  std::string user_key_ = {};  // Likewise, in ShowPlainPairs().
   std::uint32_t skipped_ = 0;  // Pairs since the last one shown.
   bool has_shown_ = false;
   std::size_t allowed_keys_ = SIZE_MAX;

@@ -1,0 +1,79 @@
+#include "mvcc/ranges_reader.h"
+
+#include <utility>
+#include <variant>
+
+#include "mvcc/backward_scanner.h"
+
+namespace rutile::mvcc {
+namespace {
+
+// Of long values in one part.
+constexpr std::size_t kPartBytes = std::size_t{1} << 20;
+
+}  // namespace
+
+RangesReader::RangesReader(const engine::Snapshot& snapshot, Options options)
+    : snapshot_(snapshot), options_(std::move(options)), points_(snapshot) {}
+
+const RangesReader::Range& RangesReader::range() const {
+  const std::size_t last = options_.ranges.size() - 1;
+  return options_.ranges[options_.is_descending ? last - finished_ranges_ : finished_ranges_];
+}
+
+Status RangesReader::Read(std::size_t most, PairTaker& taker) {
+  value_bytes_ = 0;
+  while (most > 0 && !is_over() && value_bytes_ < kPartBytes) {
+    RUTILE_ASSIGN_OR_RETURN(const std::size_t used,
+                            range().is_point ? ReadPoint(taker) : Scan(most, taker));
+    most -= used;
+  }
+  return {};
+}
+
+Result<std::size_t> RangesReader::ReadPoint(PairTaker& taker) {
+  const std::string& key = range().keys.lower;
+  RUTILE_ASSIGN_OR_RETURN(ReadAnswer answer, points_.Get(key, options_.view));
+  ++finished_ranges_;
+  if (auto* locked = std::get_if<KeyIsLocked>(&answer)) {
+    lock_ = std::move(*locked);
+  } else if (const auto& found = std::get<std::optional<Found>>(answer)) {
+    value_bytes_ += found->value.size();
+    taker.Take(key, found->value);
+  }
+  return std::size_t{1};
+}
+
+Result<std::size_t> RangesReader::Scan(std::size_t most, PairTaker& taker) {
+  if (scanner_ == nullptr) {
+    Scanner::Options options = {.lower = range().keys.lower,
+                                .upper = range().keys.upper,
+                                .view = options_.view,
+                                .key_only = options_.key_only,
+                                .within = options_.within};
+    if (options_.is_descending) {
+      scanner_ = std::make_unique<BackwardScanner>(snapshot_, std::move(options));
+    } else {
+      scanner_ = std::make_unique<ForwardScanner>(snapshot_, std::move(options));
+    }
+  }
+  const std::size_t plain = scanner_->ShowPlainPairs(most, taker);
+  if (plain == most) return plain;
+  scanner_->Allow(1);
+  RUTILE_ASSIGN_OR_RETURN(std::optional<Scanner::Item> item, scanner_->Next());
+  if (!item) {
+    if (!scanner_->has_paused()) {
+      scanner_ = nullptr;
+      ++finished_ranges_;
+    }
+  } else if (auto* locked = std::get_if<KeyIsLocked>(&*item)) {
+    lock_ = std::move(*locked);
+  } else {
+    const auto& pair = std::get<Scanner::Pair>(*item);
+    value_bytes_ += pair.value.size();
+    taker.Take(pair.key, pair.value);
+  }
+  return plain + 1;
+}
+
+}  // namespace rutile::mvcc

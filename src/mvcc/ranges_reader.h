@@ -1,0 +1,58 @@
+#pragma once
+
+#include <cstddef>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "base/key_range.h"
+#include "base/status.h"
+#include "engine/kv_engine.h"
+#include "mvcc/reader.h"
+#include "mvcc/scanner.h"
+
+namespace rutile::mvcc {
+
+// What a transaction reads in several ranges, a part at a time, up to the first lock in its way.
+//
+// Not thread-safe; must not outlive the snapshot.
+class RangesReader {
+ public:
+  struct Range {
+    KeyRange keys = {};
+    bool is_point = false;  // It can hold no other key than its lower border.
+  };
+  struct Options {
+    std::vector<Range> ranges = {};  // Read in this order; downwards from the last.
+    View view = {};
+    bool is_descending = false;
+    bool key_only = false;
+    engine::Bounds within = {};  // As of Scanner.
+  };
+
+  RangesReader(const engine::Snapshot& snapshot, Options options);
+
+  // Shows up to `most` further pairs. Work and bytes are bounded too, so there may be none though
+  // more are to come. After an error it must not be called again.
+  Status Read(std::size_t most, PairTaker& taker);
+  // All is read, or a lock is in the way.
+  bool is_over() const { return lock_ || finished_ranges_ == options_.ranges.size(); }
+  const std::optional<KeyIsLocked>& lock() const { return lock_; }
+
+ private:
+  const Range& range() const;
+  // These return how much of `most` they have used.
+  Result<std::size_t> ReadPoint(PairTaker& taker);
+  Result<std::size_t> Scan(std::size_t most, PairTaker& taker);
+
+  const engine::Snapshot& snapshot_;
+  const Options options_;
+  std::size_t finished_ranges_ = 0;
+  std::size_t value_bytes_ = 0;  // In this part, but for the short ones of plain pairs.
+  Reader points_;
+  std::unique_ptr<Scanner> scanner_;  // Of the range that is being read.
+  std::optional<KeyIsLocked> lock_;
+};
+
+}  // namespace rutile::mvcc
