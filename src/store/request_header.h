@@ -26,6 +26,8 @@ struct RequestHeader {
   // Writes: of what ends transactions, and what its client allows on a full disk. It may take the
   // space that is kept in reserve for that.
   bool uses_reserve = false;
+  // Reads: its turns after the first are taken on the executors for queries.
+  bool is_query = false;
   Priority priority = Priority::kNormal;
   // Transactional calls: for how long from its arrival the request may wait; zero: for as long as
   // it takes. Of all reads: how long they may go on once they have begun.

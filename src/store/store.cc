@@ -47,6 +47,9 @@ Store::Store(Options options, Parts parts, std::unique_ptr<wal::LogStreams> logs
       disk_(options_.replica.disk_reserve_bytes),
       log_memory_(options_.replica.log_memory_bytes),
       long_reads_(parts_.clock, *parts_.executors.reads, options_.long_reads) {
+  for (Executor* executor : parts_.executors.queries) {
+    queries_.push_back(std::make_unique<LongReads>(parts_.clock, *executor, options_.queries));
+  }
   const auto borders = std::make_shared<RegionBorders>();
   region_map_ = RegionMap(borders);
   parts_.engine.SetBorders(borders);

@@ -262,6 +262,7 @@ class Store final : private Replica::Host {
   LogMemory log_memory_;            // Likewise.
   LogMetrics log_metrics_;          // Likewise.
   LongReads long_reads_;
+  std::vector<std::unique_ptr<LongReads>> queries_;        // One for each of their executors.
   std::vector<std::unique_ptr<Ticker>> tickers_;           // One for each executor of regions,
   std::vector<std::unique_ptr<ApplyGroup>> apply_groups_;  // and for each of apply.
   std::unique_ptr<SnapshotSender> sender_;                 // Only on the background executor,

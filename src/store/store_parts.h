@@ -23,6 +23,9 @@ struct StoreOptions {
   StoreId id = {};
   ReplicaOptions replica = {};
   LongReads::Options long_reads = {};
+  // Of each executor for them. One answer may hold all rows of a region, in a wider encoding.
+  LongReads::Options queries = {.max_answer_bytes = std::size_t{1} << 30,
+                                .max_bytes = std::size_t{1} << 30};
   wal::LogWriter::Options log_writer = {};
   // The state machine of a group.
   std::function<std::unique_ptr<StateMachine>(const Region&)> machine_of = {};
@@ -37,6 +40,7 @@ struct StoreExecutors {
   Executor* background = nullptr;   // Snapshots, cold reads, flushes: may block for long.
   // Reads that take more than a turn, and those that had to ask others first. Null: background.
   Executor* reads = nullptr;
+  std::vector<Executor*> queries = {};  // Reads that compute. None: they go with other long reads.
 };
 
 // What a store uses. All outlive it.

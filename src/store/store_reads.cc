@@ -1,4 +1,5 @@
 // How a store serves reads: under the lease at once, or after a round of the group.
+#include <algorithm>
 #include <utility>
 
 #include "base/buggify.h"
@@ -112,7 +113,9 @@ void Store::Serve(Replica& replica, const RequestHeader& header, std::uint64_t m
   RUTILE_SOMETIMES(true, "store: a read takes more than one turn");
   read.deadline = parts_.clock.Now() +
                   (header.time_limit > Duration::zero() ? header.time_limit : kLongestRead);
-  long_reads_.Add(std::move(read), turn);
+  if (!header.is_query || queries_.empty()) return long_reads_.Add(std::move(read), turn);
+  const auto least_busy = std::ranges::min_element(queries_, {}, &LongReads::reads);
+  (*least_busy)->Add(std::move(read), turn);
 }
 
 bool Store::LeaseHolds(const GateState& gate, Term ready) const {
