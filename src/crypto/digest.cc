@@ -1,6 +1,8 @@
 #include "crypto/digest.h"
 
 #include <openssl/crypto.h>
+#include <openssl/evp.h>
+#include <openssl/md5.h>
 #include <openssl/rand.h>
 #include <openssl/sha.h>
 
@@ -11,6 +13,12 @@ namespace rutile::crypto {
 std::string Sha256(std::string_view bytes) {
   std::string digest(SHA256_DIGEST_LENGTH, '\0');
   ::SHA256(Unsigned(bytes), bytes.size(), Writable(digest.data()));
+  return ToHex(digest);
+}
+
+std::string Md5(std::string_view bytes) {
+  std::string digest(MD5_DIGEST_LENGTH, '\0');
+  ::EVP_Digest(bytes.data(), bytes.size(), Writable(digest.data()), nullptr, ::EVP_md5(), nullptr);
   return ToHex(digest);
 }
 

@@ -19,7 +19,7 @@ import tempfile
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 PUBLISHED = pathlib.Path(__file__).with_name("published.txt")
 # Packages of protocols that the table does not cover.
-NOT_IN_TABLE = {"rutile", "etcdserverpb", "mvccpb", "grpc.health.v1"}
+NOT_IN_TABLE = {"rutile", "etcdserverpb", "mvccpb", "grpc.health.v1", "tipb"}
 
 SCALARS = {
     1: "double", 2: "float", 3: "int64", 4: "uint64", 5: "int32", 6: "fixed64", 7: "fixed32",

@@ -1,0 +1,152 @@
+#include <algorithm>
+#include <numeric>
+#include <string>
+#include <unordered_map>
+
+#include "cop/aggregate.h"
+#include "cop/operator.h"
+
+namespace rutile::cop {
+namespace {
+
+// Beyond this the groups are given away, and begin anew.
+constexpr std::size_t kMostGroupBytes = std::size_t{32} << 20;
+// What a group takes for its place in the table, and for each aggregate, at most.
+constexpr std::size_t kBytesOfState = 64;
+
+// Gives the aggregates, and then what is grouped by.
+class Aggregation final : public Operator {
+ public:
+  Aggregation(std::vector<FieldType> types, std::vector<std::unique_ptr<Aggregate>> aggregates,
+              std::vector<ExpressionPtr> keys, bool is_sorted)
+      : Operator(std::move(types)),
+        aggregates_(std::move(aggregates)),
+        keys_(std::move(keys)),
+        is_sorted_(is_sorted),
+        groups_(this->types()),
+        outlet_(this->types()) {}
+
+  void Push(const Batch& batch) override {
+    columns_.clear();
+    for (const auto& aggregate : aggregates_) {
+      columns_.push_back(&aggregate->argument().Evaluate(batch, batch.rows));
+    }
+    for (const ExpressionPtr& key : keys_) columns_.push_back(&key->Evaluate(batch, batch.rows));
+    if (!is_sorted_ || keys_.empty()) {
+      Add(batch.rows);
+      if (kept_bytes() > kMostGroupBytes) GiveAway();
+      return;
+    }
+    // All groups are whole but the last, which may go on in the next batch.
+    const Rows last = LastRun(batch.rows);
+    Add(batch.rows.first(batch.rows.size() - last.size()));
+    if (KeyOf(last.front()) != last_key_) GiveAway();
+    Add(last);
+  }
+
+  void End() override { GiveAway(); }
+  const Batch* Pull(std::size_t most) override { return outlet_.Pull(most); }
+
+  std::size_t kept_bytes() const override {
+    std::size_t bytes =
+        groups_.bytes() + key_bytes_ + count_ * kBytesOfState * (aggregates_.size() + 1);
+    for (const auto& aggregate : aggregates_) bytes += aggregate->text_bytes();
+    return bytes;
+  }
+
+ private:
+  // Texts whose collation is not served are grouped by their bytes. The client joins such groups.
+  const std::string& KeyOf(std::uint32_t row) {
+    key_.clear();
+    for (std::size_t place = aggregates_.size(); place < columns_.size(); ++place) {
+      PutGroupKey(*columns_[place], row, types()[place], &key_);
+    }
+    return key_;
+  }
+
+  // The rows at the end that are of one group.
+  Rows LastRun(Rows rows) {
+    const std::string key = KeyOf(rows.back());
+    std::size_t size = 1;
+    while (size < rows.size() && KeyOf(rows[rows.size() - 1 - size]) == key) ++size;
+    return rows.last(size);
+  }
+
+  std::uint32_t GroupOf(std::uint32_t row) {
+    const std::string& key = KeyOf(row);
+    if (is_sorted_) {
+      if (count_ > 0 && key == last_key_) return count_ - 1;
+      last_key_ = key;
+    } else {
+      const auto [found, is_new] = by_key_.try_emplace(key, count_);
+      if (!is_new) return found->second;
+      key_bytes_ += key.size();
+    }
+    for (std::size_t place = aggregates_.size(); place < columns_.size(); ++place) {
+      groups_.columns[place].Append(*columns_[place], row, &groups_.texts);
+    }
+    return count_++;
+  }
+
+  void Add(Rows rows) {
+    if (rows.empty()) return;
+    groups_of_rows_.resize(rows.size());
+    if (keys_.empty()) {
+      count_ = 1;
+    } else {
+      std::ranges::transform(rows, groups_of_rows_.begin(),
+                             [this](std::uint32_t row) { return GroupOf(row); });
+    }
+    for (std::size_t i = 0; i < aggregates_.size(); ++i) {
+      aggregates_[i]->Add(*columns_[i], rows, groups_of_rows_, count_);
+    }
+  }
+
+  void GiveAway() {
+    for (std::size_t i = 0; i < aggregates_.size(); ++i) {
+      groups_.columns[i].Resize(count_);
+      aggregates_[i]->MoveTo(groups_.columns[i], groups_.texts);
+    }
+    std::vector<std::uint32_t> order(std::exchange(count_, 0));
+    std::iota(order.begin(), order.end(), 0U);
+    outlet_.Fill(std::exchange(groups_, Table(types())), std::move(order));
+    by_key_.clear();
+    key_bytes_ = 0;
+  }
+
+  const std::vector<std::unique_ptr<Aggregate>> aggregates_;
+  const std::vector<ExpressionPtr> keys_;
+  const bool is_sorted_;
+  std::vector<const Column*> columns_;  // Of this batch: the arguments, then the keys.
+  std::string key_;
+  std::vector<std::uint32_t> groups_of_rows_;
+
+  Table groups_;
+  std::uint32_t count_ = 0;
+  std::unordered_map<std::string, std::uint32_t> by_key_;  // Looked up only.
+  std::size_t key_bytes_ = 0;
+  std::string last_key_;  // Of the last group, if rows are sorted.
+  Outlet outlet_;
+};
+
+}  // namespace
+
+Result<OperatorPtr> MakeAggregation(const tipb::Aggregation& plan, bool is_sorted,
+                                    ExpressionBuilder& builder) {
+  std::vector<std::unique_ptr<Aggregate>> aggregates;
+  for (const tipb::Expr& function : plan.agg_func()) {
+    RUTILE_RETURN_IF_ERROR(Aggregate::Build(function, builder, &aggregates));
+  }
+  std::vector<FieldType> types;
+  types.reserve(aggregates.size());
+  for (const auto& aggregate : aggregates) types.push_back(aggregate->type());
+  std::vector<ExpressionPtr> keys;
+  for (const tipb::Expr& expr : plan.group_by()) {
+    RUTILE_ASSIGN_OR_RETURN(keys.emplace_back(), builder.Build(expr));
+    types.push_back(keys.back()->type());
+  }
+  return OperatorPtr(std::make_unique<Aggregation>(std::move(types), std::move(aggregates),
+                                                   std::move(keys), is_sorted));
+}
+
+}  // namespace rutile::cop

@@ -1,0 +1,68 @@
+#include "cop/context.h"
+
+#include <utility>
+
+namespace rutile::cop {
+namespace {
+
+constexpr std::uint64_t kIgnoresLoss = 1U << 0;
+constexpr std::uint64_t kWarnsOfLoss = 1U << 1;
+constexpr std::uint64_t kWarnsOfDivisionByZero = 1U << 8;
+constexpr int kWrongValue = 1292;
+
+std::string InQuotes(std::string_view value) {
+  constexpr std::size_t kShown = 128;
+  return std::string("'").append(value.substr(0, kShown)).append("'");
+}
+
+}  // namespace
+
+SqlError SqlError::OutOfRange(std::string_view type, std::string_view of) {
+  return {.code = 1690, .message = std::string(type) + " value is out of range in " + InQuotes(of)};
+}
+
+SqlError SqlError::Truncated(std::string_view type, std::string_view value) {
+  return {.code = kWrongValue,
+          .message = "Truncated incorrect " + std::string(type) + " value: " + InQuotes(value)};
+}
+
+SqlError SqlError::WrongTime(std::string_view value) {
+  return {.code = kWrongValue, .message = "Incorrect datetime value: " + InQuotes(value)};
+}
+
+Text Context::Keep(std::string_view text) {
+  if (texts_.bytes() + text.size() <= kMostTextBytes) return texts_.Keep(text);
+  Abort(Status(Code::kResourceExhausted,
+               "the query makes more than " + std::to_string(kMostTextBytes >> 20) +
+                   " MiB of text for one batch of rows; have it make shorter ones"));
+  return {};
+}
+
+std::nullopt_t Context::Fail(SqlError error) {
+  if (!has_failed()) error_ = std::move(error);
+  return std::nullopt;
+}
+
+std::nullopt_t Context::NoteLoss(SqlError error) {
+  if ((session_.flags & (kIgnoresLoss | kWarnsOfLoss)) == 0) return Fail(std::move(error));
+  if ((session_.flags & kIgnoresLoss) == 0) Warn(std::move(error));
+  return std::nullopt;
+}
+
+std::nullopt_t Context::NoteDivisionByZero() {
+  SqlError error{.code = 1365, .message = "Division by 0"};
+  if ((session_.flags & kWarnsOfDivisionByZero) == 0) return Fail(std::move(error));
+  Warn(std::move(error));
+  return std::nullopt;
+}
+
+void Context::Warn(SqlError warning) {
+  ++warning_count_;
+  if (warnings_.size() < session_.max_warnings) warnings_.push_back(std::move(warning));
+}
+
+void Context::Abort(Status status) {
+  if (!has_failed()) status_ = std::move(status);
+}
+
+}  // namespace rutile::cop

@@ -1,0 +1,72 @@
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "base/status.h"
+#include "cop/collation.h"
+
+namespace tipb {
+class ColumnInfo;
+class FieldType;
+}  // namespace tipb
+
+namespace rutile::cop {
+
+// How values are held, and computed with. In the order of Column's alternatives.
+enum class Kind : std::uint8_t { kInt, kReal, kDecimal, kString, kTime, kDuration };
+
+// MySQL's numbers, of the types that need telling apart from others of their kind.
+enum class SqlType : std::uint8_t {
+  kFloat = 4,
+  kDouble = 5,
+  kTimestamp = 7,
+  kBigInt = 8,
+  kDate = 10,
+  kDuration = 11,
+  kDateTime = 12,
+  kYear = 13,
+  kBit = 16,
+  kVector = 225,
+  kJson = 245,
+  kDecimal = 246,
+  kEnum = 247,
+  kSet = 248,
+  kVarString = 253,
+  kChar = 254,
+};
+
+// The type of a column or an expression. ENUM, SET and BIT are held as their numbers.
+struct FieldType {
+  static constexpr int kUnspecified = -1;
+
+  SqlType sql = SqlType::kBigInt;
+  Kind kind = Kind::kInt;
+  bool is_unsigned = false;
+  bool is_not_null = false;
+  int length = kUnspecified;  // Digits, characters or bits.
+  int scale = kUnspecified;   // Digits behind the point, also of seconds.
+  Collation collation = {};
+  std::vector<std::string> members = {};  // Of an ENUM or a SET.
+
+  // kUnimplemented for a type that is not known.
+  static Result<FieldType> Of(const tipb::FieldType& type);
+  static Result<FieldType> Of(const tipb::ColumnInfo& column);
+  // The widest.
+  static FieldType Of(Kind kind);
+
+  // Whether it has a number and a text.
+  bool is_hybrid() const {
+    return sql == SqlType::kEnum || sql == SqlType::kSet || sql == SqlType::kBit;
+  }
+  // Such values are only carried, as bytes.
+  bool is_opaque() const { return sql == SqlType::kJson || sql == SqlType::kVector; }
+  bool has_order() const {
+    return kind != Kind::kString || (!is_opaque() && collation.is_served());
+  }
+  // Of a hybrid's number.
+  std::string TextOf(std::uint64_t number) const;
+};
+
+}  // namespace rutile::cop

@@ -1,0 +1,57 @@
+#include "cop/scan.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "crypto/digest.h"
+
+namespace rutile::cop {
+
+Scan::Scan(std::vector<FieldType> types, Context& context)
+    : types_(std::move(types)), context_(context) {
+  for (const FieldType& type : types_) columns_.emplace_back(type.kind);
+  for (const Column& column : columns_) batch_.columns.push_back(&column);
+}
+
+Result<std::vector<FieldType>> Scan::TypesOf(const ColumnInfos& columns) {
+  constexpr int kMostColumns = 8192;  // Twice of what a table of TiDB's can have.
+  if (columns.size() > kMostColumns) {
+    return Status(Code::kInvalidArgument,
+                  "a scan of more than " + std::to_string(kMostColumns) + " columns");
+  }
+  std::vector<FieldType> types;
+  for (const tipb::ColumnInfo& column : columns) {
+    RUTILE_ASSIGN_OR_RETURN(FieldType type, FieldType::Of(column));
+    if (column.column_id() < -1 && column.column_id() != kTableIdColumn) {
+      return Status(
+          Code::kUnimplemented,
+          "the special column " + std::to_string(column.column_id()) + " is not supported");
+    }
+    types.push_back(std::move(type));
+  }
+  return types;
+}
+
+void Scan::Add(std::string_view key, std::string_view value) {
+  if (rows_ == room_) {
+    room_ = std::max<std::size_t>(2 * room_, 8);
+    for (Column& column : columns_) column.Resize(room_);
+  }
+  if (Decode(key, value)) {
+    ++rows_;
+    return;
+  }
+  constexpr std::size_t kShown = 128;
+  context_.Abort(Status(Code::kCorruption,
+                        "the pair with the key " + crypto::ToHex(key.substr(0, kShown)) +
+                            " (hexadecimal) does not have the columns that the plan names; ADMIN "
+                            "CHECK TABLE tells more"));
+}
+
+const Batch& Scan::TakeBatch() {
+  batch_.size = std::exchange(rows_, 0);
+  batch_.rows = FirstRows(batch_.size, &numbers_);
+  return batch_;
+}
+
+}  // namespace rutile::cop
