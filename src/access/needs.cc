@@ -64,6 +64,10 @@ NeedTable ListNeeds() {
         "GetStore", "GetAllStores", "GetRegion", "GetPrevRegion", "GetRegionByID", "QueryRegion",
         "ScanRegions", "BatchScanRegions", "GetOperator", "GetGCSafePoint", "GetGCState",
         "GetExternalTimestamp"});
+  List(&table, "/resource_manager.ResourceManager/", kAnyUser,
+       {"GetResourceGroup", "ListResourceGroups", "AcquireTokenBuckets"});
+  List(&table, "/import_sstpb.ImportSST/", kWriteAll,
+       {"SwitchMode", "Write", "Ingest", "MultiIngest"});
   List(&table, "/keyspacepb.Keyspace/", kAnyUser, {"LoadKeyspace", "LoadKeyspaceByID"});
   List(&table, "/keyspacepb.Keyspace/", kReadAll, {"GetAllKeyspaces"});
   List(&table, "/meta_storagepb.MetaStorage/", kReadAll, {"Get", "Watch"});

@@ -38,10 +38,13 @@
 #include "rpc/node_metrics.h"
 #include "rpc/node_service.h"
 #include "rpc/peer_transport.h"
+#include "rpc/plain_http.h"
 #include "rpc/services/batch_service.h"
+#include "rpc/services/import_service.h"
 #include "rpc/services/methods.h"
 #include "rpc/services/placement_service.h"
 #include "rpc/services/raw_service.h"
+#include "rpc/services/resource_groups.h"
 #include "rpc/services/txn_service.h"
 #include "rpc/split_calls.h"
 #include "rpc/wire/h2_channel.h"
@@ -51,6 +54,7 @@ namespace rutile::cmd {
 namespace {
 
 constexpr int kBackgroundNice = 5;
+constexpr int kQueryNice = 2;
 // How long a stop waits for others to take over leadership, and for requests under way.
 constexpr Duration kDrainTime = Seconds(10);
 constexpr Duration kGraceTime = Seconds(5);
@@ -100,10 +104,24 @@ Loops NewLoops(const std::string& name, std::size_t processors, std::size_t each
   return loops;
 }
 
-template <class As>
-std::vector<As*> PointersTo(const Loops& loops) {
+using Threads = std::vector<std::unique_ptr<posix::ThreadExecutor>>;
+
+// They may use all processors, but give way to the threads that serve short requests.
+Threads NewQueryThreads(std::size_t processors) {
+  constexpr std::size_t kMost = 16;
+  Threads threads;
+  for (std::size_t i = 0; i < std::clamp<std::size_t>(processors, 1, kMost); ++i) {
+    threads.push_back(
+        std::make_unique<posix::ThreadExecutor>("query-" + std::to_string(i), kQueryNice));
+  }
+  return threads;
+}
+
+template <class As, class Owned>
+std::vector<As*> PointersTo(const std::vector<std::unique_ptr<Owned>>& all) {
   std::vector<As*> pointers;
-  for (const auto& loop : loops) pointers.push_back(loop.get());
+  pointers.reserve(all.size());
+  for (const auto& one : all) pointers.push_back(one.get());
   return pointers;
 }
 
@@ -201,6 +219,7 @@ class Server::Parts {
   std::uint64_t FreeBytes();
   void MakeRoom();
   std::string EngineDirectory() const { return options_.data + "/kv"; }
+  void RegisterStoreCalls(rpc::Methods& methods);
   Status Listen(const Process& process);
   void MakeTransport();
   std::shared_ptr<client::RegionCalls> NewRegionCalls();
@@ -243,10 +262,12 @@ class Server::Parts {
   posix::EventLoop& client_loop_ = *client_loops_.front();  // Also the node's own calls.
   posix::EventLoop& region_loop_ = *region_loops_.front();  // Also the streams between nodes.
   posix::EventLoop bulk_loop_{"bulk"};                      // Snapshots on their way out.
-  std::vector<std::unique_ptr<posix::ThreadExecutor>> log_executors_;  // One for each stream.
+  Threads log_executors_;                                   // One for each stream.
   posix::ThreadExecutor apply_executor_{"apply"};
   posix::ThreadExecutor background_executor_{"background", kBackgroundNice};
-  posix::ThreadExecutor reads_executor_{"reads"};        // Long ones.
+  posix::ThreadExecutor reads_executor_{"reads"};  // Long ones.
+  const Threads query_executors_ = NewQueryThreads(options_.processors);
+  posix::ThreadExecutor routes_executor_{"routes"};      // Plain HTTP on the clients' port.
   posix::ThreadExecutor operator_executor_{"operator"};  // Settings, and what else they change.
 
   // While it starts and while it stops, a node does not wait for space; nor does it fail for want
@@ -258,6 +279,8 @@ class Server::Parts {
   std::unique_ptr<rpc::TxnService> txn_;
   std::unique_ptr<rpc::StoreService> store_calls_;
   std::unique_ptr<rpc::BatchService> batch_;
+  std::unique_ptr<rpc::ImportService> imports_;
+  std::unique_ptr<rpc::PlainHttp> plain_http_;
   std::unique_ptr<rpc::PlacementService> placement_;
   std::unique_ptr<rpc::NodeService> status_;
   std::unique_ptr<rpc::Server> server_;
@@ -514,7 +537,8 @@ Status Server::Parts::OpenNode(const Process& process) {
                          .apply = {&apply_executor_},
                          .log = std::move(log),
                          .background = &background_executor_,
-                         .reads = &reads_executor_},
+                         .reads = &reads_executor_,
+                         .queries = PointersTo<Executor>(query_executors_)},
            .requests = client_loop_,
            .logger = logger_,
            .open_engine = [engine_options] { return engine::OpenRocksEngine(engine_options); },
@@ -531,8 +555,7 @@ Status Server::Parts::OpenNode(const Process& process) {
   return {};
 }
 
-Status Server::Parts::Listen(const Process& process) {
-  rpc::Methods methods;
+void Server::Parts::RegisterStoreCalls(rpc::Methods& methods) {
   const rpc::Served served{
       .cluster = identity_.cluster, .api = identity_.api, .shares_locks = [this] {
         return node_->placement().View()->cluster_version >= placement::cluster_version::kSplits;
@@ -551,6 +574,14 @@ Status Server::Parts::Listen(const Process& process) {
   batch_ =
       std::make_unique<rpc::BatchService>(*raw_, *txn_, *store_calls_, rpc::BatchLimits(), &slow_);
   batch_->Register(&methods);
+  imports_ = std::make_unique<rpc::ImportService>(node_->store(), *query_executors_.back(), served);
+  imports_->Register(&methods);
+}
+
+Status Server::Parts::Listen(const Process& process) {
+  rpc::Methods methods;
+  RegisterStoreCalls(methods);
+  rpc::RegisterResourceGroups(&methods);
   placement_ = std::make_unique<rpc::PlacementService>(node_->placement(), node_->cluster_clock(),
                                                        certificates_ == nullptr ? "http" : "https");
   placement_->Register(&methods);
@@ -573,6 +604,9 @@ Status Server::Parts::Listen(const Process& process) {
   if (certificates_ != nullptr) server.tls = certificates_->server();
   server.guard = guard_.get();
   server.slow = &slow_;
+  plain_http_ = std::make_unique<rpc::PlainHttp>(*node_, *guard_, routes_executor_,
+                                                 /*is_encrypted=*/certificates_ != nullptr);
+  server.http = plain_http_.get();
   server.max_connections = file_shares_.connections;
   server.log = [this](std::string_view line) { RUTILE_LOG(logger_, kWarn, line); };
   server.metrics = &server_metrics_;
@@ -667,6 +701,8 @@ void Server::Parts::StopExecutors() {
   apply_executor_.Shutdown();
   background_executor_.Shutdown();
   reads_executor_.Shutdown();
+  for (const auto& executor : query_executors_) executor->Shutdown();
+  routes_executor_.Shutdown();
   for (const auto& loop : region_loops_) loop->Shutdown();
   bulk_loop_.Shutdown();
   for (const auto& loop : client_loops_) loop->Shutdown();

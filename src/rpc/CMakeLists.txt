@@ -21,7 +21,8 @@ endif()
 
 find_library(HTTPLIB cpp-httplib REQUIRED)
 # What Debian's library was built with: its header must be read the same way.
-set_source_files_properties(http_status.cc http_status_test.cc pd_routes.cc pd_routes_test.cc PROPERTIES COMPILE_DEFINITIONS
+set_source_files_properties(http_status.cc http_status_test.cc pd_fixed_routes.cc pd_routes.cc
+  pd_routes_test.cc plain_http.cc PROPERTIES COMPILE_DEFINITIONS
   "CPPHTTPLIB_OPENSSL_SUPPORT;CPPHTTPLIB_ZLIB_SUPPORT;CPPHTTPLIB_BROTLI_SUPPORT")
 
 # What a call means. Knows no wire, no threads and no clock but what it is given: simulated nodes have
@@ -31,16 +32,16 @@ rutile_library(rpc_services
           services/etcd_lease.cc services/etcd_service.cc services/etcd_watch.cc services/keyspace_calls.cc
           services/meta_storage_calls.cc services/methods.cc services/placement_service.cc
           services/query_region.cc services/raw_service.cc services/safe_point_calls.cc services/served.cc
-          services/slow_requests.cc
+          services/coprocessor_calls.cc services/import_service.cc services/resource_groups.cc services/slow_requests.cc
           services/store_service.cc services/tso_stream.cc services/txn_errors.cc services/txn_requests.cc
           services/txn_safe_point.cc services/txn_service.cc services/value_stream.cc
-  DEPS base codec env mvcc txn store kv placement proto rpc_seam)
+  DEPS base codec env mvcc txn cop store kv placement proto rpc_seam)
 
 rutile_library(rpc
   SOURCES access_calls.cc backup_calls.cc guard.cc
           cluster_page.cc connection_limit.cc forwarder.cc garbage_report.cc h2_server.cc health.cc http_status.cc listener.cc
-          membership_calls.cc node_changes.cc node_metrics.cc node_service.cc page_frame.cc pd_json.cc pd_routes.cc
-          peer_transport.cc server_connection.cc split_calls.cc status_page.cc
+          membership_calls.cc node_changes.cc node_metrics.cc node_service.cc page_frame.cc pd_fixed_routes.cc pd_json.cc
+          pd_routes.cc peer_transport.cc plain_http.cc server_connection.cc split_calls.cc status_page.cc
   DEPS base codec env crypto pairs raft wal engine store kv placement client access node proto rpc_seam rpc_services rpc_wire
   LIBS ${HTTPLIB} Nghttp2::nghttp2 nlohmann_json::nlohmann_json)
 

@@ -17,6 +17,7 @@
 
 #include "proto/metapb.pb.h"
 #include "rpc/node_changes.h"
+#include "rpc/pd_fixed_routes.h"
 #include "rpc/pd_json.h"
 
 namespace rutile::rpc {
@@ -72,6 +73,7 @@ class PdRoutes {
     AddStores(server);
     AddRegions(server);
     AddSchedulers(server);
+    AddPdFixedRoutes(server, placement_);
   }
 
  private:

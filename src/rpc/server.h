@@ -14,6 +14,7 @@
 namespace rutile::rpc {
 
 class Guard;
+class PlainHttp;
 class ServerMetrics;
 class SlowRequests;
 
@@ -55,6 +56,7 @@ struct ServerOptions {
   ServerMetrics* metrics = nullptr;
   Guard* guard = nullptr;
   SlowRequests* slow = nullptr;
+  PlainHttp* http = nullptr;  // Answers requests that are no calls of gRPC.
 };
 
 // A server that is listening.

@@ -10,6 +10,7 @@
 #include "base/mutex.h"
 #include "env/posix/posix_clock.h"
 #include "rpc/guard.h"
+#include "rpc/plain_http.h"
 #include "rpc/services/slow_requests.h"
 #include "rpc/wire/grpc_framing.h"
 #include "rpc/wire/h2_sender.h"
@@ -187,6 +188,7 @@ class ServerStream final : public H2Stream {
       path_ = value;
     } else if (name == ":method") {
       is_post_ = value == "POST";
+      if (!is_post_) other_method_ = value;
     } else if (name == "content-type") {
       is_grpc_ = IsGrpc(value);
     } else if (name == "grpc-timeout") {
@@ -211,6 +213,11 @@ class ServerStream final : public H2Stream {
   void OnHeaders() override {
     if (known_) return;  // Trailers, which say nothing to us.
     known_ = true;
+    // Over TLS most clients of plain HTTP speak version 2.
+    if (!is_grpc_ && shared_.options.http != nullptr && !connection_.is_for_nodes()) {
+      http_body_.emplace();
+      return;
+    }
     if (!is_post_ || !is_grpc_) {
       refused_ = true;
       return RefuseAsHttp(is_post_ ? 415 : 405);
@@ -245,9 +252,24 @@ class ServerStream final : public H2Stream {
                                  forwarded_);
   }
   bool TakeRaw(std::string_view bytes) override {
+    if (http_body_) {
+      if (http_body_->size() <= PlainHttp::kMaxRequestBytes) http_body_->append(bytes);
+      return true;
+    }
     if (forwarded_ == nullptr) return false;
     forwarded_->Say(bytes);
     return true;
+  }
+
+  void AskHttp() {
+    if (http_body_->size() > PlainHttp::kMaxRequestBytes) return RefuseAsHttp(413);
+    connection_.AskHttp(PlainHttp::Compose(is_post_ ? "POST" : other_method_, path_,
+                                           credentials_.token, *http_body_),
+                        [weak = weak_from_this()](const std::string& answer) {
+                          const auto [status, body] = PlainHttp::TakeApart(answer);
+                          if (const auto stream = weak.lock())
+                            stream->AnswerAsHttp(status, std::string(body));
+                        });
   }
 
   void OpenStreamOf(const Methods::Stream& method) {
@@ -342,6 +364,7 @@ class ServerStream final : public H2Stream {
   }
 
   void OnEnd() override {
+    if (http_body_) return AskHttp();
     if (forwarded_ != nullptr) return forwarded_->End();
     if (stream_ != nullptr) return stream_->handler->OnHalfClosed();
     if (!has_request_ && !refused_) {
@@ -388,6 +411,8 @@ class ServerStream final : public H2Stream {
   std::string path_;
   Duration timeout_ = {};  // 0: none was given.
   bool is_post_ = false;
+  std::string other_method_;
+  std::optional<std::string> http_body_;  // Nothing: it is a call of gRPC.
   bool is_grpc_ = false;
   bool is_readable_ = true;   // Not compressed, or in a way that we know.
   bool known_ = false;        // The headers have been dealt with.
@@ -409,7 +434,8 @@ ServerConnection::ServerConnection(ServerShared& shared, Forwarder& forwarder,
     : H2Connection(loop,
                    {.max_receive_bytes = shared.options.max_receive_bytes,
                     .unsent = shared.unsent,
-                    .tls = shared.options.tls},
+                    .tls = shared.options.tls,
+                    .takes_http1 = shared.options.http != nullptr},
                    true),
       shared_(shared),
       forwarder_(forwarder),
@@ -424,6 +450,27 @@ void ServerConnection::Begin(int fd, std::string peer) {
     if (connection == nullptr || !connection->is_open() || connection->stream_count() > 0) return;
     const Instant now = posix::PosixClock().Now();
     connection->Close(connection->shared_.connections.Refuse(connection->peer(), now));
+  });
+}
+
+void ServerConnection::AskHttp(std::string request, UniqueFunction<void(std::string)> take) {
+  shared_.options.http->Answer(
+      std::move(request), {.peer = peer(), .certificate = certified_name()},
+      [&loop = loop(), take = std::move(take)](std::string answer) mutable {
+        loop.Post([take = std::move(take), answer = std::move(answer)]() mutable {
+          take(std::move(answer));
+        });
+      });
+}
+
+void ServerConnection::OnHttp1(std::string_view bytes) {
+  if (has_http1_request_) return;
+  if (is_for_nodes()) return Close(Status());
+  http1_request_.append(bytes);
+  if (!PlainHttp::CanBeAnswered(http1_request_)) return;
+  has_http1_request_ = true;
+  AskHttp(std::move(http1_request_), [weak = weak_from_this()](std::string answer) {
+    if (const auto connection = weak.lock()) connection->AnswerHttp1(std::move(answer));
   });
 }
 

@@ -83,6 +83,9 @@ class ServerConnection final : public H2Connection {
   // Only nodes are served here: clients have taken all the room there is for them.
   bool is_for_nodes() const { return room_ == ConnectionLimit::Room::kForNodes; }
 
+  // Has a request of plain HTTP answered. `take` runs on the loop.
+  void AskHttp(std::string request, UniqueFunction<void(std::string)> take);
+
   // Whether a further call is carried out now. Not while a lot of answers wait for this client:
   // nobody knows how large the next one is.
   bool HasRoom() const;
@@ -91,6 +94,7 @@ class ServerConnection final : public H2Connection {
 
  private:
   std::shared_ptr<H2Stream> OnStream() override;
+  void OnHttp1(std::string_view bytes) override;
   void OnFlushed() override;
   void OnLost(const Status& why) override;
 
@@ -99,6 +103,8 @@ class ServerConnection final : public H2Connection {
   const ConnectionLimit::Room room_;
   const Lost lost_;
   std::deque<std::weak_ptr<ServerStream>> put_off_;
+  std::string http1_request_;  // So far.
+  bool has_http1_request_ = false;
 };
 
 }  // namespace rutile::rpc

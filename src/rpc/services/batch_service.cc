@@ -36,6 +36,7 @@ std::size_t LeastAnswer(const BatchCommandsRequest::Request& request) {
   switch (request.cmd_case()) {
     case Request::kGet:
     case Request::kRawGet:
+    case Request::kCoprocessor:
     case Request::kBatchGet:
     case Request::kRawBatchGet:
     case Request::kBufferBatchGet: return kOne;

@@ -8,6 +8,7 @@
 
 #include "codec/memcomparable.h"
 #include "rpc/services/convert.h"
+#include "rpc/services/coprocessor_calls.h"
 
 namespace rutile::rpc {
 namespace {
@@ -116,10 +117,8 @@ void StoreService::GetHealthFeedback(const kvrpcpb::GetHealthFeedbackRequest& /*
 
 void StoreService::Coprocessor(const coprocessor::Request& request, coprocessor::Response* response,
                                Finished done) {
-  response->set_other_error("coprocessor requests are not supported (type " +
-                            std::to_string(request.tp()) +
-                            "); read the keys and compute in the client");
-  done();
+  AnswerCoprocessor({.txn = txn_, .served = served_, .clock = store_.clock()}, request, response,
+                    std::move(done));
 }
 
 void StoreService::Register(Methods* methods) {

@@ -42,7 +42,7 @@ class StoreService {
                       Finished done);
   void GetHealthFeedback(const kvrpcpb::GetHealthFeedbackRequest&,
                          kvrpcpb::GetHealthFeedbackResponse*, Finished done);
-  // Refused, in a field that clients take for the end of the request.
+  // See AnswerCoprocessor().
   void Coprocessor(const coprocessor::Request&, coprocessor::Response*, Finished done);
 
   // How slow the disk of the log is just now, on which a write has been waiting for so long: from

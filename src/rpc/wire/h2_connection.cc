@@ -62,6 +62,12 @@ void Empty(std::string* buffer) {
   }
 }
 
+// By the first two letters of a method. HTTP/2 begins with "PRI".
+bool BeginsHttp1(std::string_view bytes) {
+  constexpr std::array<std::string_view, 7> kMethods = {"GE", "HE", "PO", "PU", "PA", "DE", "OP"};
+  return std::ranges::find(kMethods, bytes.substr(0, 2)) != kMethods.end();
+}
+
 Status Unavailable(const std::string& why) { return Status(Code::kUnavailable, why); }
 
 }  // namespace
@@ -308,6 +314,20 @@ void H2Stream::RefuseAsHttp(int status) {
   connection_->MarkDirty();
 }
 
+void H2Stream::AnswerAsHttp(int status, std::string body) {
+  if (!is_open() || finishing_ || responded_) return;
+  const std::string code = std::to_string(status);
+  const std::array<nghttp2_nv, 2> headers = {Header(":status", code),
+                                             Header("content-type", "application/json")};
+  Write(std::move(body));
+  finishing_ = true;
+  responded_ = true;
+  nghttp2_data_provider provider = {};
+  provider.source.ptr = this;
+  provider.read_callback = H2Callbacks::ReadBody;
+  nghttp2_submit_response(connection_->session_, id_, headers.data(), headers.size(), &provider);
+}
+
 void H2Stream::Reset() {
   if (!is_open()) return;
   finishing_ = true;
@@ -342,7 +362,10 @@ void H2Stream::EndIfComplete() {
 }
 
 H2Connection::H2Connection(posix::EventLoop& loop, const Options& options, bool is_server)
-    : loop_(loop), options_(options), is_server_(is_server) {}
+    : loop_(loop),
+      options_(options),
+      is_server_(is_server),
+      speaks_(options.takes_http1 ? Speaks::kUnknown : Speaks::kHttp2) {}
 
 H2Connection::~H2Connection() {
   nghttp2_session_del(session_);
@@ -510,11 +533,32 @@ void H2Connection::ReadSocket() {
                           static_cast<std::size_t>(size));
     std::string decrypted;
     if (tls_ != nullptr) said = decrypted = Decrypt(said);
-    if (!Decode(said)) return;
+    if (!Hear(said)) return;
     MarkDirty();  // Window updates and acknowledgements.
     // A short read has emptied the socket; what comes later raises another event.
     if (static_cast<std::size_t>(size) < buffer.size() && !hung_up_) return;
   }
+}
+
+bool H2Connection::Hear(std::string_view said) {
+  if (speaks_ == Speaks::kUnknown) {
+    first_bytes_.append(said);
+    if (first_bytes_.size() < 2) return true;
+    const std::string all = std::move(first_bytes_);
+    speaks_ = BeginsHttp1(all) ? Speaks::kHttp1 : Speaks::kHttp2;
+    // The settings have waited for this. Who speaks neither learns from them what is spoken here.
+    WriteSocket();
+    return Hear(all);
+  }
+  if (speaks_ == Speaks::kHttp2) return Decode(said);
+  OnHttp1(said);
+  return true;
+}
+
+void H2Connection::AnswerHttp1(std::string answer) {
+  if (!is_open()) return;
+  http1_answer_ = std::move(answer);
+  MarkDirty();
 }
 
 // A server that answered only at the end of the round would take turns with its client: each would
@@ -573,6 +617,10 @@ bool H2Connection::EncodeEncrypted() {
 }
 
 bool H2Connection::EncodeTo(std::string* out, std::size_t sent) {
+  if (speaks_ != Speaks::kHttp2) {
+    if (http1_answer_) out->append(std::exchange(*http1_answer_, {}));
+    return true;
+  }
   while (out->size() - sent < kWriteBytes) {
     const std::uint8_t* frame = nullptr;
     const ssize_t size = nghttp2_session_mem_send(session_, &frame);
@@ -622,7 +670,9 @@ void H2Connection::Flush() {
   TellDrained();
   OnFlushed();
   // The other side says goodbye, or we do, and all is done.
-  if (nghttp2_session_want_read(session_) == 0 && nghttp2_session_want_write(session_) == 0) {
+  const bool is_over =
+      nghttp2_session_want_read(session_) == 0 && nghttp2_session_want_write(session_) == 0;
+  if (is_over || (http1_answer_ && http1_answer_->empty() && out_.empty())) {
     broken_ = Unavailable("the connection is closed");
     Lose();
   }

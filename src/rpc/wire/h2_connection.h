@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -45,6 +46,8 @@ class H2Stream : public MessageReader::Taker, public std::enable_shared_from_thi
   void EndWithCode(std::string code, std::string encoded_message);
   // Of a server: answers with a status of HTTP and nothing else, as it was no call of gRPC.
   void RefuseAsHttp(int status);
+  // Likewise with a body, which is JSON.
+  void AnswerAsHttp(int status, std::string body);
   // Of a server: sends the headers of the response. Once, before Write.
   void StartResponse();
   // Drops what waits, in both directions, and tells the other side.
@@ -121,6 +124,8 @@ class H2Connection : public posix::EventLoop::Watcher,
     // Null: what is sent and received is not encrypted. Of a client, `host` is whom it dials.
     std::shared_ptr<const TlsContext> tls = {};
     std::string host = {};
+    // Of a server: a client may speak HTTP/1.1 instead, for one request.
+    bool takes_http1 = false;
   };
 
   H2Connection(posix::EventLoop& loop, const Options& options, bool is_server);
@@ -145,6 +150,8 @@ class H2Connection : public posix::EventLoop::Watcher,
   void GoAway();
   // Ends the connection at the end of this round, after what was written; its streams hear `why`.
   void Close(const Status& why);
+  // Sends the whole answer to a client of HTTP/1.1, and ends the connection when it has left.
+  void AnswerHttp1(std::string answer);
   // Calls `visit` with all streams that are open.
   template <class Visit>
   void ForEachStream(const Visit& visit) {
@@ -161,6 +168,8 @@ class H2Connection : public posix::EventLoop::Watcher,
  protected:
   // Of a server: somebody opens a stream.
   virtual std::shared_ptr<H2Stream> OnStream() { return nullptr; }
+  // Of a server: more has come from a client of HTTP/1.1.
+  virtual void OnHttp1(std::string_view /*bytes*/) {}
   // The socket is connected, and what goes over it is encrypted if it is to be. Of a client.
   virtual void OnConnected() {}
   // The other side wants no further streams.
@@ -174,13 +183,17 @@ class H2Connection : public posix::EventLoop::Watcher,
   friend class H2Stream;
   friend struct H2Callbacks;
 
+  enum class Speaks : std::uint8_t { kUnknown, kHttp1, kHttp2 };
+
   void OnEvents(std::uint32_t events) final;
   void OnShutdown() final;
   void Flush() final;
 
   void MarkDirty();
   void ReadSocket();
-  // Gives nghttp2 what has come, decrypted. False when the connection breaks.
+  // Hands on what has come, decrypted. False when the connection breaks.
+  bool Hear(std::string_view said);
+  // Likewise, to nghttp2.
   bool Decode(std::string_view said);
   // Why the other side is gone, for people.
   Status Ended(std::string how) const;
@@ -218,6 +231,9 @@ class H2Connection : public posix::EventLoop::Watcher,
   std::string out_;                                 // Encoded.
   std::size_t out_sent_ = 0;
   std::size_t unsent_ = 0;  // In out_ of the streams.
+  Speaks speaks_;
+  std::string first_bytes_;                  // While they do not tell what the client speaks.
+  std::optional<std::string> http1_answer_;  // What of it is not encoded yet.
   bool connected_ = false;
   std::unique_ptr<TlsSession> tls_;  // Null: nothing is encrypted.
   bool writable_ = false;

@@ -20,6 +20,9 @@ namespace {
 
 // "h2", as ALPN has it.
 constexpr std::array<unsigned char, 3> kHttp2 = {2, 'h', '2'};
+// In this order: some clients of gRPC offer both.
+constexpr std::array<unsigned char, 12> kServed = {2,   'h', '2', 8,   'h', 't',
+                                                   't', 'p', '/', '1', '.', '1'};
 
 // What OpenSSL has to say of the last failure on this thread, in a few words.
 std::string TakeReason() {
@@ -59,11 +62,11 @@ Status CheckReadable(const char* what, const std::string& path) {
 // A key that asks for a password would make a server wait for somebody to type it.
 int NoPassword(char*, int, int, void*) { return 0; }
 
-int ChooseHttp2(SSL*, const unsigned char** chosen, unsigned char* size,
-                const unsigned char* offered, unsigned int offered_size, void*) {
+int ChooseProtocol(SSL*, const unsigned char** chosen, unsigned char* size,
+                   const unsigned char* offered, unsigned int offered_size, void*) {
   unsigned char* found = nullptr;
-  if (::SSL_select_next_proto(&found, size, kHttp2.data(), kHttp2.size(), offered, offered_size) !=
-      OPENSSL_NPN_NEGOTIATED) {
+  if (::SSL_select_next_proto(&found, size, kServed.data(), kServed.size(), offered,
+                              offered_size) != OPENSSL_NPN_NEGOTIATED) {
     return SSL_TLSEXT_ERR_ALERT_FATAL;
   }
   *chosen = found;
@@ -135,7 +138,7 @@ Status Set(SSL_CTX* context, const client::TlsFiles& files, TlsContext::Side sid
     return Status(Code::kInvalidArgument,
                   "a server with TLS needs a certificate and its key; name both");
   }
-  ::SSL_CTX_set_alpn_select_cb(context, ChooseHttp2, nullptr);
+  ::SSL_CTX_set_alpn_select_cb(context, ChooseProtocol, nullptr);
   if (files.ca.empty()) return {};
   ::SSL_CTX_set_verify(context, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, nullptr);
   return LoadTrusted(context, files.ca);

@@ -1,0 +1,23 @@
+#pragma once
+
+#include "base/task.h"
+#include "env/env.h"
+#include "kv/txn_kv.h"
+#include "proto/coprocessor.pb.h"
+#include "rpc/services/served.h"
+
+namespace rutile::rpc {
+
+struct CoprocessorParts {
+  kv::TxnKv& txn;
+  const Served& served;
+  const Clock& clock;
+};
+
+// Runs a request as a transactional read of its region, and of each further one that it names, on
+// the store's executors for queries. Takes the request apart during the call; fills `response`
+// later and then runs `done`, on any thread.
+void AnswerCoprocessor(const CoprocessorParts& parts, const coprocessor::Request& request,
+                       coprocessor::Response* response, UniqueFunction<void()> done);
+
+}  // namespace rutile::rpc

@@ -1,0 +1,27 @@
+#pragma once
+
+#include <memory>
+#include <utility>
+
+#include "kv/imports.h"
+#include "rpc/services/methods.h"
+#include "rpc/services/served.h"
+
+namespace rutile::rpc {
+
+// The calls of ImportSST with which TiDB builds an index or loads a table; see kv::Imports.
+class ImportService {
+ public:
+  // The references outlive the service, and the service the server.
+  ImportService(store::Store& store, Executor& executor, Served served)
+      : imports_(std::make_shared<kv::Imports>(store, executor, kv::Imports::Options())),
+        served_(std::move(served)) {}
+
+  void Register(Methods* methods);
+
+ private:
+  const std::shared_ptr<kv::Imports> imports_;
+  const Served served_;
+};
+
+}  // namespace rutile::rpc
