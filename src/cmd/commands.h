@@ -31,6 +31,7 @@ void AddConfig(CLI::App& app, int* exit_code);
 void AddConfigCheck(CLI::App& config, int* exit_code);
 void AddDebugBundle(CLI::App& app, int* exit_code);
 void AddPlayground(CLI::App& app, int* exit_code);
+void AddTidbSql(CLI::App& app, int* exit_code);
 void AddKeyCommands(CLI::App& app, int* exit_code);
 void AddKeyspace(CLI::App& app, int* exit_code);
 void AddTxn(CLI::App& app, int* exit_code);

@@ -6,16 +6,20 @@
 #include <unistd.h>
 
 #include <cerrno>
+#include <cstdint>
 #include <cstring>
 #include <string>
 
 namespace rutile::cmd {
 
-Result<int> FreePort() {
+Result<int> FreePort(int wanted) {
   const int fd = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
   sockaddr_in address{};
   address.sin_family = AF_INET;
   address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+  address.sin_port = htons(static_cast<std::uint16_t>(wanted));
+  const int on = 1;  // As who listens there will have it: what was closed a moment ago is free.
+  if (wanted != 0) ::setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
   socklen_t length = sizeof(address);
   // sockaddr_in is what the interface means by sockaddr.
   auto* generic = reinterpret_cast<sockaddr*>(&address);

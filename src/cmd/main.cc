@@ -61,6 +61,7 @@ int main(int argc, char** argv) {
   rutile::cmd::AddAccess(app, &exit_code);
   rutile::cmd::AddConfig(app, &exit_code);
   rutile::cmd::AddDebugBundle(app, &exit_code);
+  rutile::cmd::AddTidbSql(app, &exit_code);
   rutile::cmd::AddWal(app, &exit_code);
   rutile::cmd::AddBench(app, &exit_code);
   rutile::cmd::AddSim(app, &exit_code);

@@ -14,12 +14,14 @@
 #include <filesystem>
 #include <fstream>
 #include <memory>
+#include <set>
 #include <string>
 #include <vector>
 
 #include "cmd/client_session.h"
 #include "cmd/commands.h"
 #include "cmd/free_port.h"
+#include "cmd/tidb.h"
 #include "node/region_splitter.h"
 #include "proto/pdpb.pb.h"
 
@@ -32,6 +34,7 @@ struct PlaygroundFlags {
   int base_port = 0;
   std::string api_version = "v1";
   std::uint64_t region_bytes = node::RegionSplitter::Options().region_bytes;
+  std::string tidb = {};
 };
 
 struct Node {
@@ -45,6 +48,20 @@ struct Node {
 
 constexpr const char* kPortsFile = "ports";
 
+// One that is not among `taken`, to which it is added: the system may name a free one twice.
+Result<int> AnotherFreePort(std::set<int>* taken) {
+  while (true) {
+    RUTILE_ASSIGN_OR_RETURN(const int port, FreePort());
+    if (taken->insert(port).second) return port;
+  }
+}
+
+std::string EndpointsOf(const std::vector<Node>& nodes) {
+  std::string endpoints;
+  for (const Node& node : nodes) endpoints += (endpoints.empty() ? "" : ",") + node.address();
+  return endpoints;
+}
+
 // The ports that the directory was used with before, or new ones, which are written down: members
 // know each other by address, so a restart has to come back with the same.
 Result<std::vector<Node>> ChoosePorts(const PlaygroundFlags& flags, const std::string& dir) {
@@ -56,14 +73,15 @@ Result<std::vector<Node>> ChoosePorts(const PlaygroundFlags& flags, const std::s
     if (nodes.empty()) return Status(Code::kInvalidArgument, path + ": names no node");
     return nodes;
   }
+  std::set<int> taken;
   for (int i = 0; i < flags.nodes; ++i) {
     Node node{.name = "n" + std::to_string(i + 1)};
     if (flags.base_port != 0) {
       node.port = flags.base_port + i;
       node.status_port = flags.base_port + 100 + i;
     } else {
-      RUTILE_ASSIGN_OR_RETURN(node.port, FreePort());
-      RUTILE_ASSIGN_OR_RETURN(node.status_port, FreePort());
+      RUTILE_ASSIGN_OR_RETURN(node.port, AnotherFreePort(&taken));
+      RUTILE_ASSIGN_OR_RETURN(node.status_port, AnotherFreePort(&taken));
     }
     nodes.push_back(node);
   }
@@ -81,17 +99,21 @@ std::vector<std::string> ServeArguments(const Node& node, const std::vector<Node
   for (const Node& member : nodes) {
     cluster += (cluster.empty() ? "" : ",") + member.name + "=" + member.address();
   }
-  return {"rutile", "serve", "--name", node.name, "--listen", node.address(), "--status-listen",
-          "127.0.0.1:" + std::to_string(node.status_port), "--data", dir + "/" + node.name,
-          "--cluster", cluster, "--api-version", flags.api_version, "--region-bytes",
-          std::to_string(flags.region_bytes),
-          // The machine is for other things, too.
-          "--block-cache-bytes", "67108864"};
+  std::vector<std::string> arguments = {
+      "rutile", "serve", "--name", node.name, "--listen", node.address(), "--status-listen",
+      "127.0.0.1:" + std::to_string(node.status_port), "--data", dir + "/" + node.name, "--cluster",
+      cluster, "--api-version", flags.api_version, "--region-bytes",
+      std::to_string(flags.region_bytes),
+      // The machine is for other things, too.
+      "--block-cache-bytes", "67108864"};
+  // TiDB says itself how long old versions are kept.
+  if (!flags.tidb.empty()) arguments.insert(arguments.end(), {"--gc-interval-ms", "0"});
+  return arguments;
 }
 
-// Starts this very program once more. The child dies with its parent, and a Ctrl-C at the terminal
-// reaches the parent only.
-pid_t Spawn(const std::vector<std::string>& arguments, const std::string& log_path) {
+// The child dies with its parent, and a Ctrl-C at the terminal reaches the parent only.
+pid_t Spawn(const std::string& program, const std::vector<std::string>& arguments,
+            const std::string& log_path) {
   std::vector<char*> argv;
   argv.reserve(arguments.size() + 1);
   for (const std::string& argument : arguments) argv.push_back(const_cast<char*>(argument.c_str()));
@@ -113,18 +135,15 @@ pid_t Spawn(const std::vector<std::string>& arguments, const std::string& log_pa
     ::dup2(log, STDOUT_FILENO);
     ::dup2(log, STDERR_FILENO);
   }
-  ::execv("/proc/self/exe", argv.data());
+  ::execvp(program.c_str(), argv.data());
   ::_exit(127);
 }
 
-// Ready when a write went through and placement has a leader.
+// Ready when a write went through, placement has a leader, and all nodes answer.
 Status WaitReady(const std::vector<Node>& nodes, bool has_keyspaces) {
   ClientFlags flags;
   if (has_keyspaces) flags.keyspace = "DEFAULT";
-  flags.endpoints.clear();
-  for (const Node& node : nodes) {
-    flags.endpoints += (flags.endpoints.empty() ? "" : ",") + node.address();
-  }
+  flags.endpoints = EndpointsOf(nodes);
   flags.timeout_ms = 30'000;
   RUTILE_ASSIGN_OR_RETURN(const auto session, ClientSession::Open(flags));
   // Nobody can say where a keyspace is before placement has a leader.
@@ -137,15 +156,48 @@ Status WaitReady(const std::vector<Node>& nodes, bool has_keyspaces) {
   RUTILE_RETURN_IF_ERROR(found);
   RUTILE_RETURN_IF_ERROR(client::Await(session->client(), &client::RawClient::Delete,
                                        "\xff\xffrutile-playground-ready"));
-  // The write needed the keys' region only; placement elects its leader by itself.
-  for (int i = 0; i < kTries; ++i) {
+  // The write needed a majority of the keys' region only; placement elects its leader by itself.
+  const auto knows_leader = [&](const Node& node) {
     const Result<std::string> answer =
-        session->Call(nodes.front().address(), "/pdpb.PD/GetMembers", {}, Seconds(1));
+        session->Call(node.address(), "/pdpb.PD/GetMembers", {}, Seconds(1));
     pdpb::GetMembersResponse members;
-    if (answer.ok() && members.ParseFromString(answer.value()) && members.has_leader()) return {};
-    ::usleep(50'000);
+    return answer.ok() && members.ParseFromString(answer.value()) && members.has_leader();
+  };
+  for (const Node& node : nodes) {
+    for (int i = 0; !knows_leader(node); ++i) {
+      if (i == kTries) {
+        return Status(Code::kUnavailable, "node " + node.name + " knows no leader of placement");
+      }
+      ::usleep(50'000);
+    }
   }
-  return Status(Code::kUnavailable, "placement has elected no leader");
+  return {};
+}
+
+// Returns when it takes clients, has ended, or a signal has come.
+Status StartTidb(const std::string& program, const std::vector<Node>& nodes, const std::string& dir,
+                 const sigset_t& signals, Node* process) {
+  constexpr int kUsualSqlPort = 4000;
+  std::set<int> taken;
+  LocalTidb tidb{.program = program, .dir = dir, .port = kUsualSqlPort};
+  if (!FreePort(kUsualSqlPort).ok()) {
+    RUTILE_ASSIGN_OR_RETURN(tidb.port, AnotherFreePort(&taken));
+  }
+  RUTILE_ASSIGN_OR_RETURN(tidb.status_port, AnotherFreePort(&taken));
+  RUTILE_ASSIGN_OR_RETURN(const std::vector<std::string> arguments,
+                          tidb.Prepare(EndpointsOf(nodes)));
+  std::printf("starting TiDB; its log is %s\n", tidb.log_path().c_str());
+  std::fflush(stdout);
+  *process = {.name = "tidb", .port = tidb.port, .pid = Spawn(program, arguments, tidb.log_path())};
+  const timespec pause{.tv_sec = 0, .tv_nsec = 100'000'000};
+  while (!tidb.IsReady()) {
+    if (::sigtimedwait(&signals, nullptr, &pause) > 0)
+      return Status(Code::kUnavailable, "interrupted");
+    if (process->pid > 0 && ::waitpid(process->pid, nullptr, WNOHANG) != process->pid) continue;
+    process->pid = -1;
+    return Status(Code::kUnavailable, "TiDB has ended; " + tidb.log_path() + " says why");
+  }
+  return {};
 }
 
 void StopAll(std::vector<Node>& nodes, int signal) {
@@ -172,51 +224,59 @@ void WaitStopped(std::vector<Node>& nodes, const sigset_t& signals) {
   }
 }
 
-// Sleeps until a signal comes. Says so when a node ends by itself, and goes on without it.
-void WaitForSignal(std::vector<Node>& nodes, const sigset_t& signals, const std::string& dir) {
-  const timespec pause{.tv_sec = 0, .tv_nsec = 200'000'000};
-  while (::sigtimedwait(&signals, nullptr, &pause) < 0) {
-    for (Node& node : nodes) {
-      if (node.pid <= 0 || ::waitpid(node.pid, nullptr, WNOHANG) != node.pid) continue;
-      node.pid = -1;
-      std::printf("node %s has ended; see %s/%s.log\n", node.name.c_str(), dir.c_str(),
-                  node.name.c_str());
-      std::fflush(stdout);
-    }
+void TellOfEnded(std::vector<Node>& nodes, const std::string& dir) {
+  for (Node& node : nodes) {
+    if (node.pid <= 0 || ::waitpid(node.pid, nullptr, WNOHANG) != node.pid) continue;
+    node.pid = -1;
+    std::printf("node %s has ended; see %s/%s.log\n", node.name.c_str(), dir.c_str(),
+                node.name.c_str());
+    std::fflush(stdout);
   }
 }
 
 void PrintWhere(const std::vector<Node>& nodes, const std::string& dir, bool ephemeral,
-                const char* keyspace) {
-  std::string endpoints;
+                const char* keyspace, const Node& tidb) {
+  const std::string endpoints = EndpointsOf(nodes);
   std::printf("\n%zu nodes are up:\n", nodes.size());
   for (const Node& node : nodes) {
     std::printf("  %-4s clients %s  status http://127.0.0.1:%d/  pid %d  log %s/%s.log\n",
                 node.name.c_str(), node.address().c_str(), node.status_port,
                 static_cast<int>(node.pid), dir.c_str(), node.name.c_str());
-    endpoints += (endpoints.empty() ? "" : ",") + node.address();
   }
   std::printf("\nTiKV clients connect to placement at  %s\n", endpoints.c_str());
   std::printf(
       "from a shell:\n  export RUTILE_ENDPOINTS=%s\n  rutile put%s hello world && rutile get%s "
       "hello && rutile status\n",
       endpoints.c_str(), keyspace, keyspace);
+  if (tidb.pid > 0) {
+    std::printf("\nTiDB is up:  pid %d  log %s/tidb.log\n  mysql -h 127.0.0.1 -P %d -u root test\n",
+                static_cast<int>(tidb.pid), dir.c_str(), tidb.port);
+  }
   std::printf("\ndata in %s%s; Ctrl-C stops\n", dir.c_str(),
               ephemeral ? " (removed at the end)" : "");
   std::fflush(stdout);
 }
 
-int RunPlayground(const PlaygroundFlags& flags) {
-  if (flags.nodes < 1 || flags.nodes > 7) {
-    return Fail(Status(Code::kInvalidArgument, "--nodes: 1 to 7"));
-  }
+// Whether the cluster has keyspaces.
+Result<bool> CheckFlags(const PlaygroundFlags& flags) {
+  if (flags.nodes < 1 || flags.nodes > 7) return Status(Code::kInvalidArgument, "--nodes: 1 to 7");
   if (flags.base_port < 0 || flags.base_port > 65'000) {
-    return Fail(Status(Code::kInvalidArgument, "--base-port " + std::to_string(flags.base_port) +
-                                                   ": 1 to 65000, or 0 for any that are free"));
+    return Status(Code::kInvalidArgument, "--base-port " + std::to_string(flags.base_port) +
+                                              ": 1 to 65000, or 0 for any that are free");
   }
   const Result<codec::ApiVersion> api = codec::ParseApiVersion(flags.api_version);
-  if (!api.ok()) return Fail(api.status().WithContext("--api-version"));
+  if (!api.ok()) return api.status().WithContext("--api-version");
   const bool has_keyspaces = api.value() == codec::ApiVersion::kV2;
+  if (flags.tidb.empty()) return has_keyspaces;
+  if (has_keyspaces) return Status(Code::kInvalidArgument, "--tidb needs --api-version v1");
+  RUTILE_RETURN_IF_ERROR(LocalTidb::CheckProgram(flags.tidb));
+  return false;
+}
+
+int RunPlayground(const PlaygroundFlags& flags) {
+  const Result<bool> checked = CheckFlags(flags);
+  if (!checked.ok()) return Fail(checked.status());
+  const bool has_keyspaces = checked.value();
   std::string dir = flags.dir;
   const bool ephemeral = dir.empty();
   std::error_code error;
@@ -238,17 +298,28 @@ int RunPlayground(const PlaygroundFlags& flags) {
   for (const int signal : {SIGINT, SIGTERM}) sigaddset(&signals, signal);
   pthread_sigmask(SIG_BLOCK, &signals, nullptr);
   for (Node& node : nodes) {
-    node.pid = Spawn(ServeArguments(node, nodes, flags, dir), dir + "/" + node.name + ".log");
+    node.pid = Spawn("/proc/self/exe", ServeArguments(node, nodes, flags, dir),
+                     dir + "/" + node.name + ".log");
   }
-  const Status ready = WaitReady(nodes, has_keyspaces);
+  Status ready = WaitReady(nodes, has_keyspaces);
+  std::vector<Node> above(1);  // TiDB, which needs the cluster until it has stopped.
+  if (ready.ok() && !flags.tidb.empty())
+    ready = StartTidb(flags.tidb, nodes, dir, signals, &above[0]);
   if (ready.ok()) {
-    PrintWhere(nodes, dir, ephemeral, has_keyspaces ? " --keyspace DEFAULT" : "");
-    WaitForSignal(nodes, signals, dir);
+    PrintWhere(nodes, dir, ephemeral, has_keyspaces ? " --keyspace DEFAULT" : "", above[0]);
+    // It goes on without what ends by itself.
+    const timespec pause{.tv_sec = 0, .tv_nsec = 200'000'000};
+    while (::sigtimedwait(&signals, nullptr, &pause) < 0) {
+      TellOfEnded(nodes, dir);
+      TellOfEnded(above, dir);
+    }
     std::printf("stopping\n");
     std::fflush(stdout);
   }
-  StopAll(nodes, SIGTERM);
-  WaitStopped(nodes, signals);
+  for (std::vector<Node>* processes : {&above, &nodes}) {
+    StopAll(*processes, SIGTERM);
+    WaitStopped(*processes, signals);
+  }
   if (!ready.ok()) {
     std::fprintf(stderr, "the logs are in %s\n", dir.c_str());
     return Fail(
@@ -275,6 +346,7 @@ void AddPlayground(CLI::App& app, int* exit_code) {
       ->capture_default_str();
   command->add_option("--region-bytes", flags->region_bytes, "As for `rutile serve`")
       ->capture_default_str();
+  command->add_option("--tidb", flags->tidb, "Also start this tidb-server, for SQL on the cluster");
   command->callback([flags, exit_code] { *exit_code = RunPlayground(*flags); });
 }
 

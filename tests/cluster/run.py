@@ -27,6 +27,10 @@ def main():
     result = unittest.TextTestRunner(verbosity=2).run(tests)
     for test, why in result.skipped:
         print(f'SKIPPED {test}: {why}', file=sys.stderr)
+    # Whoever sees only the end of a long log learns why.
+    for test, trace in result.failures + result.errors:
+        print(f'FAIL: {test.id()}:', ' | '.join(line.strip() for line in trace.splitlines()[-6:] if line.strip(' ^')),
+              file=sys.stderr)
     sys.exit(0 if result.wasSuccessful() and result.testsRun > 0 else 1)
 
 

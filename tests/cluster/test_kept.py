@@ -167,7 +167,10 @@ class Playground(ClusterTest):
     def test_comes_back_with_its_data_and_tells_of_a_dead_node(self):
         process, at = self.start()
         self.assert_ok(run('put', 'hello', 'world', at=at))
-        self.assertTrue(json.loads(self.assert_ok(run('status', '--json', at=at)).stdout)['healthy'])
+        nodes = json.loads(run('status', '--json', at=at).stdout)['nodes']
+        self.assertEqual([node.get('error') for node in nodes], [None] * 3, 'all are up when it says so')
+        # A region whose leader is being moved has none for a moment.
+        harness.wait_until('health', lambda: json.loads(run('status', '--json', at=at).stdout)['healthy'])
         self.interrupt(process)
 
         process, at = self.start()
