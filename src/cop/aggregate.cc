@@ -149,8 +149,18 @@ class Choice final : public Aggregate {
     std::optional<Kept> value = {};
   };
 
+  std::partial_ordering Order(const T& a, const T& b) const {
+    const FieldType& of = argument().type();
+    if constexpr (std::is_same_v<T, std::int64_t>) {
+      // Unlike ORDER BY, these go by an ENUM's names.
+      const auto name = [&of](T number) { return of.TextOf(static_cast<std::uint64_t>(number)); };
+      if (of.sql == SqlType::kEnum) return of.collation.Compare(name(a), name(b));
+    }
+    return CompareValues(a, b, of);
+  }
+
   bool IsBetter(const T& value, const T& kept) const {
-    const std::partial_ordering order = CompareValues(value, kept, argument().type());
+    const std::partial_ordering order = Order(value, kept);
     return which_ == tipb::Min ? std::is_lt(order) : std::is_gt(order);
   }
 
@@ -200,11 +210,14 @@ Result<AggregatePtr> BuildSum(const FieldType& type, const tipb::Expr& argument,
 Result<AggregatePtr> BuildChoice(const FieldType& type, const tipb::Expr& function,
                                  ExpressionBuilder& builder) {
   RUTILE_ASSIGN_OR_RETURN(ExpressionPtr built, builder.BuildAs(function.children(0), type.kind));
-  if (function.tp() != tipb::First && !built->type().has_order()) {
-    if (!type.is_opaque()) RUTILE_RETURN_IF_ERROR(built->type().collation.CheckServed());
+  const FieldType& of = built->type();
+  if (function.tp() != tipb::First && of.is_opaque()) {
     return Status(Code::kUnimplemented,
                   "MIN and MAX of JSON are not supported; have TiDB compare: `rutile tidb-sql "
                   "--any-collation`");
+  }
+  if (function.tp() != tipb::First && (of.kind == Kind::kString || of.sql == SqlType::kEnum)) {
+    RUTILE_RETURN_IF_ERROR(of.collation.CheckServed());
   }
   return ForKind(type.kind, [&]<class T>(const T&) {
     return std::make_unique<Choice<T>>(type, std::move(built), function.tp());

@@ -91,7 +91,7 @@ std::optional<Int> DecimalToInt(const Function& call, const Decimal& number) {
   const Wide whole = number.Rounded(0).ToInteger();
   const Wide nearest = Clamped(call, whole);
   if (nearest != whole && !(DropsSign(call) && whole < 0)) {
-    call.context().NoteLoss(SqlError::Truncated("DECIMAL", number.ToString()));
+    call.context().NoteOverflow("DECIMAL", number.ToString());
   }
   return static_cast<Int>(nearest);
 }
@@ -112,7 +112,7 @@ std::optional<Int> TextToInt(const Function& call, const Text& given) {
   // Whatever has 64 bits keeps them, even if its sign changes so.
   const Wide kept = std::clamp<Wide>(value, INT64_MIN, UINT64_MAX);
   if (kept != value) {
-    call.context().NoteLoss(SqlError::Truncated("INTEGER", text));
+    call.context().NoteOverflow("INTEGER", text);
   } else if (is_negative && call.type().is_unsigned) {
     call.context().Warn(
         {.code = 8031,
@@ -133,9 +133,7 @@ std::optional<Int> TimeToInt(const Function& call, const DateTime& time) {
 }
 
 std::optional<Int> DurationToInt(const Function& /*call*/, const Duration& duration) {
-  const auto whole = std::chrono::duration_cast<std::chrono::seconds>(duration);
-  const auto carry = std::chrono::duration_cast<std::chrono::seconds>(2 * (duration - whole));
-  return static_cast<Int>(DurationToNumber(whole + carry, 0).ToInteger());
+  return static_cast<Int>(DurationToNumber(RoundDuration(duration, 0), 0).ToInteger());
 }
 
 // --- To a real.
@@ -222,8 +220,7 @@ std::optional<Decimal> IntToDecimal(const Function& call, const Int& bits) {
 std::optional<Decimal> RealToDecimal(const Function& call, const double& real) {
   const std::string text = PlainDigits(call.is_in_union() && real < 0 ? 0 : real);
   const Decimal::Outcome parsed = Decimal::Parse(text);
-  if (parsed.loss == Decimal::Loss::kOverflow)
-    call.context().NoteLoss(SqlError::Truncated("DECIMAL", text));
+  if (parsed.loss == Decimal::Loss::kOverflow) call.context().NoteOverflow("DECIMAL", text);
   return DecimalToDecimal(call, parsed.value);
 }
 
@@ -248,7 +245,7 @@ std::optional<Text> TextToText(const Function& call, const Text& text) {
   const FieldType& type = call.type();
   if (type.length < 0) return text;
   const auto length = static_cast<std::size_t>(type.length);
-  const bool is_binary = type.collation.is_binary();
+  const bool is_binary = type.is_binary;
   if (text.size() <= length) {
     if (!is_binary || type.sql != SqlType::kChar) return text;
     // Longer ones are refused without being made.
@@ -316,17 +313,22 @@ std::optional<DateTime> TimeOf(const Function& call, const std::optional<Civil>&
 std::optional<DateTime> IntToTime(const Function& call, const Int& number) {
   if (call.argument_type(0).sql == SqlType::kYear) {
     return DateTime({.year = static_cast<int>(std::clamp<Int>(number, 0, 9999))},
-                    number == 0 ? SqlType::kDate : call.type().sql, 0);
+                    number == 0 ? SqlType::kDate : SqlType::kDateTime, 0);
   }
   if (number == 0) return DateTime(Civil(), call.type().sql, 0);
   return TimeOf(call, ParseCivil(number), [&] { return std::to_string(number); });
 }
 
 std::optional<DateTime> DecimalToTime(const Function& call, const Decimal& number) {
+  // As TiDB has it, what is about zero has no fraction.
+  if (!number.is_negative() && number.scale() > 0 && number.Truncated(1).is_zero()) {
+    return DateTime(Civil(), call.type().sql, 0);
+  }
   return TimeOf(call, ParseCivil(number, call.type().scale), [&] { return number.ToString(); });
 }
 
 std::optional<DateTime> RealToTime(const Function& call, const double& real) {
+  if (real == 0) return DateTime();
   return DecimalToTime(call, Decimal::Parse(PlainDigits(real)).value);
 }
 
@@ -348,6 +350,10 @@ std::optional<DateTime> TimeToTime(const Function& call, const DateTime& time) {
   if (!civil) return call.context().Fail(SqlError::WrongTime(time.ToString()));
   if (time.type() == type.sql) return DateTime(*civil, type.sql, type.scale);
   return TimeOf(call, civil, [&] { return time.ToString(); });
+}
+
+std::optional<Duration> DurationToDuration(const Function& call, const Duration& duration) {
+  return RoundDuration(duration, call.type().scale);
 }
 
 template <auto... kCasts>
@@ -377,7 +383,8 @@ void AddCasts(Signatures* all) {
               TemporalToDecimal<DateTime>, TemporalToDecimal<Duration>>(all);
   AddEachCast<IntToText, RealToText, PrintedText<Decimal>, TextToText, PrintedText<DateTime>,
               DurationToText>(all);
-  AddEachCast<IntToTime, RealToTime, DecimalToTime, TextToTime, TimeToTime>(all);
+  AddEachCast<IntToTime, RealToTime, DecimalToTime, TextToTime, TimeToTime, DurationToDuration>(
+      all);
 }
 
 }  // namespace rutile::cop

@@ -19,8 +19,6 @@ class Collation {
   bool is_served() const { return rule_ != Rule::kUnknown; }
   // Else kUnimplemented, with what to do.
   Status CheckServed() const;
-  // Its values are bytes, not characters.
-  bool is_binary() const { return is_binary_; }
   // A sort key is the text itself, but for spaces at its end.
   bool keeps_text() const { return rule_ == Rule::kBytes || rule_ == Rule::kPadded; }
 
@@ -37,7 +35,7 @@ class Collation {
 
   int id_ = 0;
   Rule rule_ = Rule::kBytes;
-  bool is_binary_ = true;
+  bool is_binary_ = true;  // Its values are bytes, not characters.
 };
 
 // Takes a character of UTF-8 from the front of a text that is not empty. A byte that begins none

@@ -49,6 +49,11 @@ std::nullopt_t Context::NoteLoss(SqlError error) {
   return std::nullopt;
 }
 
+void Context::NoteOverflow(std::string_view type, std::string_view value) {
+  const bool warns = (session_.flags & kWarnsOfLoss) != 0;
+  NoteLoss(warns ? SqlError::Truncated(type, value) : SqlError::OutOfRange(type, value));
+}
+
 std::nullopt_t Context::NoteDivisionByZero() {
   SqlError error{.code = 1365, .message = "Division by 0"};
   if ((session_.flags & kWarnsOfDivisionByZero) == 0) return Fail(std::move(error));

@@ -55,6 +55,8 @@ class Context {
   std::nullopt_t Fail(SqlError error);
   // An error, a warning or nothing, as the statement wants it for values that do not fit.
   std::nullopt_t NoteLoss(SqlError error);
+  // Likewise, of a value that is too large for `type`: an error and a warning have other words.
+  void NoteOverflow(std::string_view type, std::string_view value);
   std::nullopt_t NoteDivisionByZero();
   void Warn(SqlError warning);
   // Of the request itself: data that cannot be read, or a limit.

@@ -43,7 +43,7 @@ class Case final : public Function {
 };
 
 template <class T>
-class Coalesce final : public Function {
+class IfNull : public Function {
  public:
   using Value = T;
   using Function::Function;
@@ -51,7 +51,7 @@ class Coalesce final : public Function {
     return count > 0 ? std::optional(KindOf<T>()) : std::nullopt;
   }
 
- private:
+ protected:
   void Compute(const Batch& batch, Rows rows, Column& result) override {
     open_.assign(rows.begin(), rows.end());
     for (const ExpressionPtr& argument : arguments()) {
@@ -63,7 +63,27 @@ class Coalesce final : public Function {
     }
   }
 
+ private:
   std::vector<std::uint32_t> open_;
+};
+
+// Likewise, but all dates get the same digits of a second.
+template <class T>
+class Coalesce final : public IfNull<T> {
+ public:
+  using IfNull<T>::IfNull;
+
+ private:
+  void Compute(const Batch& batch, Rows rows, Column& result) override {
+    IfNull<T>::Compute(batch, rows, result);
+    if constexpr (std::is_same_v<T, DateTime>) {
+      for (const std::uint32_t row : rows) {
+        const DateTime time = result.values<T>()[row];
+        if (!result.is_null(row))
+          result.Set(row, DateTime(time.civil(), time.type(), this->type().scale));
+      }
+    }
+  }
 };
 
 }  // namespace
@@ -71,7 +91,7 @@ class Coalesce final : public Function {
 void AddControl(Signatures* all) {
   all->AddForAllKinds<Case>(tipb::IfInt, "if");
   all->AddForAllKinds<Case>(tipb::CaseWhenInt, "case");
-  all->AddForAllKinds<Coalesce>(tipb::IfNullInt, "ifnull");
+  all->AddForAllKinds<IfNull>(tipb::IfNullInt, "ifnull");
   all->AddForAllKinds<Coalesce>(tipb::CoalesceInt, "coalesce");
 }
 

@@ -180,8 +180,7 @@ std::optional<Civil> ParseCivil(const Decimal& number, int digits) {
   if (number.is_negative() || number.WholeDigits() > 14) return std::nullopt;
   const std::optional<Civil> civil = ParseCivil(static_cast<std::int64_t>(number.ToInteger()));
   const std::string text = number.ToString();
-  const bool has_clock =
-      number.WholeDigits() > 8 || (number.WholeDigits() == 0 && !text.starts_with("0.0"));
+  const bool has_clock = number.WholeDigits() > 8 || number.WholeDigits() == 0;
   if (!civil || !has_clock || number.scale() == 0) return civil;
   return IfValid(WithFraction(*civil, std::string_view(text).substr(text.find('.') + 1), digits));
 }

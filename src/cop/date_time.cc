@@ -2,6 +2,7 @@
 
 #include <cctz/civil_time.h>
 
+#include <algorithm>
 #include <array>
 #include <cstdio>
 
@@ -139,6 +140,12 @@ Decimal DateTime::ToNumber() const {
   const Civil at = civil();
   const int date = at.year * 10'000 + at.month * 100 + at.day;
   return type() == SqlType::kDate ? Decimal(date) : ClockNumber(date, at, digits());
+}
+
+Duration RoundDuration(Duration duration, int digits) {
+  const Duration unit = Microseconds(UnitOfDigits(digits));
+  const Duration raised = std::min(duration, Duration::max() - unit) + unit / 2;
+  return std::max(raised, Duration::min() + unit) - (raised % unit + unit) % unit;
 }
 
 std::string DurationToString(Duration duration, int digits) {

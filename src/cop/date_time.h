@@ -59,6 +59,8 @@ class DateTime {
   std::uint64_t bits_ = 0;
 };
 
+// Halves go up, as TiDB has it: also those of a negative one.
+Duration RoundDuration(Duration duration, int digits);
 // Of a TIME: as "-838:59:59.5", and as -8385959.5.
 std::string DurationToString(Duration duration, int digits);
 Decimal DurationToNumber(Duration duration, int digits);

@@ -57,7 +57,9 @@ Result<FieldType> TypeOfProto(const Proto& proto, int length, int collation) {
 }  // namespace
 
 Result<FieldType> FieldType::Of(const tipb::FieldType& type) {
-  return TypeOfProto(type, type.flen(), type.collate());
+  Result<FieldType> result = TypeOfProto(type, type.flen(), type.collate());
+  if (result.ok()) result.value().is_binary = type.charset() == "binary";
+  return result;
 }
 
 Result<FieldType> FieldType::Of(const tipb::ColumnInfo& column) {

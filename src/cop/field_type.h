@@ -45,6 +45,7 @@ struct FieldType {
   Kind kind = Kind::kInt;
   bool is_unsigned = false;
   bool is_not_null = false;
+  bool is_binary = false;     // Of a text: its length counts bytes.
   int length = kUnspecified;  // Digits, characters or bits.
   int scale = kUnspecified;   // Digits behind the point, also of seconds.
   Collation collation = {};

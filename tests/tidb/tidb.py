@@ -1,0 +1,123 @@
+"""Servers of TiDB's on this machine, for the tests beside this file and for bench/tidb."""
+from __future__ import annotations
+
+import functools
+import json
+import os
+import pathlib
+import shutil
+import subprocess
+import sys
+import typing
+import urllib.request
+
+import pymysql  # type: ignore[import]
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+sys.path.insert(0, str(ROOT / 'tests' / 'cluster'))
+import harness as harness  # type: ignore[import]  # noqa: E402
+
+MODULE = 'github.com/pingcap/tidb'
+COMMIT = '20260724063146-0a6cfba9f749'
+Row = tuple[typing.Any, ...]
+
+
+class Unavailable(Exception):
+    """There is no tidb-server, and why."""
+
+
+def _go(*arguments: str, cwd: pathlib.Path) -> str:
+    done = subprocess.run(['go', *arguments], cwd=cwd, capture_output=True, text=True)
+    if done.returncode != 0:
+        raise Unavailable(f'`go {" ".join(arguments)}` has failed: {(done.stderr or done.stdout).strip()[-300:]}')
+    return done.stdout
+
+
+def _build(into: pathlib.Path) -> None:
+    """A quarter of an hour. The module expects its parser, a module of its own, inside it."""
+    if shutil.which('go') is None:
+        raise Unavailable('there is no Go toolchain')
+    into.parent.mkdir(parents=True, exist_ok=True)
+    source = into.parent / 'source'
+    for module, place in ((f'{MODULE}@v1.1.0-beta.0.{COMMIT}', source),
+                          (f'{MODULE}/pkg/parser@v0.0.0-{COMMIT}', source / 'pkg' / 'parser')):
+        found = json.loads(_go('mod', 'download', '-json', module, cwd=into.parent))
+        shutil.copytree(found['Dir'], place, dirs_exist_ok=True, copy_function=shutil.copyfile)
+        subprocess.run(['chmod', '-R', 'u+w', place], check=True)
+    _go('build', '-o', str(into), './cmd/tidb-server', cwd=source)
+
+
+@functools.cache
+def program() -> str:
+    """TIDB_SERVER, or the tidb-server on the PATH, or one that is built from its Go module."""
+    built = ROOT / 'build' / 'tidb' / 'tidb-server'
+    found = os.environ.get('TIDB_SERVER') or shutil.which('tidb-server')
+    if found is None and not built.exists():
+        _build(built)
+    return found or str(built)
+
+
+class Session:
+    def __init__(self, port: int, database: str | None = 'test') -> None:
+        # Values come as the text that TiDB has sent.
+        self._connection = pymysql.connect(host='127.0.0.1', port=port, user='root', database=database,
+                                           autocommit=True, conv={}, use_unicode=False, charset='utf8mb4',
+                                           read_timeout=900)
+
+    def raw(self, statement: str) -> list[Row]:
+        with self._connection.cursor() as cursor:
+            cursor.execute(statement)
+            return list(cursor.fetchall())
+
+    def __call__(self, statement: str) -> list[Row]:
+        return [tuple(None if value is None else value.decode(errors='backslashreplace') for value in row)
+                for row in self.raw(statement)]
+
+    def value(self, statement: str) -> typing.Any:
+        return self(statement)[0][0]
+
+    def close(self) -> None:
+        self._connection.close()
+
+
+class Server:
+    """On the cluster at `endpoints`; without, on TiDB's embedded store, which has its test coprocessor."""
+
+    def __init__(self, directory: str, endpoints: str | None, config: str = '') -> None:
+        os.makedirs(directory, exist_ok=True)
+        self.port: int = harness.free_port()
+        self._status_port: int = harness.free_port()
+        self.log = f'{directory}/tidb.log'
+        store = ['--store=unistore', f'--path={directory}/data']
+        if endpoints is not None:
+            pathlib.Path(f'{directory}/init.sql').write_text(harness.run('tidb-sql').stdout)
+            store = ['--store=tikv', f'--path={endpoints}', f'--initialize-sql-file={directory}/init.sql']
+        pathlib.Path(f'{directory}/config.toml').write_text(config)
+        with open(self.log, 'wb') as log:
+            self.process = subprocess.Popen(
+                [program(), *store, '--host=127.0.0.1', f'-P={self.port}', '--status-host=127.0.0.1',
+                 f'--status={self._status_port}', f'--socket={directory}/socket', f'--temp-dir={directory}/temp',
+                 f'--log-slow-query={directory}/slow.log', f'--config={directory}/config.toml'],
+                stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+
+    def _try_session(self) -> Session | None:
+        if self.process.poll() is not None:
+            raise AssertionError('TiDB has ended:\n' + pathlib.Path(self.log).read_text(errors='replace')[-2000:])
+        try:
+            return Session(self.port)
+        except pymysql.OperationalError:
+            return None
+
+    def session(self) -> Session:
+        """Waits until it has started."""
+        session: Session = harness.wait_until('TiDB to take clients', self._try_session)
+        return session
+
+    def resign(self) -> None:
+        """Lets another server own DDL."""
+        direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+        direct.open(f'http://127.0.0.1:{self._status_port}/ddl/owner/resign', b'').close()
+
+    def kill(self) -> None:
+        self.process.kill()
+        self.process.wait()
