@@ -11,3 +11,7 @@ rutile_library(cop
           strings.cc table_scan.cc time_zone.cc top_n.cc
   DEPS base codec env crypto engine mvcc proto
   LIBS ${CCTZ} ${FARMHASH} ${GMP} ZLIB::ZLIB)
+
+rutile_test(cop
+  SOURCES analyze_test.cc any_input_test.cc date_time_test.cc decimal_test.cc functions_test.cc select_test.cc
+  DEPS base codec crypto cop proto)

@@ -4,6 +4,6 @@ rutile_library(mvcc
   DEPS base codec engine)
 
 rutile_test(mvcc
-  SOURCES changed_keys_test.cc garbage_test.cc mvcc_test.cc records_test.cc value_cursor_test.cc
+  SOURCES changed_keys_test.cc garbage_test.cc mvcc_test.cc ranges_reader_test.cc records_test.cc value_cursor_test.cc
   DEPS mvcc engine_testing testing
   LIBS fmt::fmt)

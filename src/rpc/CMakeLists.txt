@@ -55,6 +55,11 @@ rutile_test(rpc
   DEPS base env engine client node placement proto rpc
   LIBS ${HTTPLIB})
 
+# Queries in a simulated world.
+rutile_test(queries
+  SOURCES coprocessor_calls_test.cc
+  DEPS cop engine_testing kv proto rpc_services)
+
 # The way of a call from one process to another: on its own because the thread sanitizer runs it,
 # and tested against the library that defines the protocol, at either end.
 rutile_test(wire

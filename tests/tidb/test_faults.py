@@ -1,6 +1,7 @@
 """SQL on three nodes whose regions split, move and die."""
 import collections
 import contextlib
+import json
 import os
 import random
 import re
@@ -43,8 +44,13 @@ class Faults(SqlTest):
         session(f'split table {table} by ({self.random.randrange(rows)})')
         self.counts['splits'] += 1
         region = self.random.choice(session(f'show table {table} regions'))[0]
-        moved = harness.run('region', 'transfer-leader', region, self.random.choice(self.nodes).name, at=self.endpoints)
-        self.counts['leaders moved'] += moved.returncode == 0
+        peers = json.loads(harness.page(self.nodes[0].port, f'/pd/api/v1/region/id/{region}'))
+        if peers is None:
+            return
+        peer = str(self.random.choice(peers['peers'])['id'])
+        # A replica that is rebuilt comes as a snapshot, as one does that moves to a further node.
+        how = self.random.choice(['transfer-leader', 'rebuild-peer'])
+        self.counts[how] += harness.run('region', how, region, peer, '--wait-seconds', '20', at=self.endpoints).returncode == 0
 
     @contextlib.contextmanager
     def beside(self, *jobs):
@@ -123,7 +129,7 @@ class Faults(SqlTest):
             'from transfers union all select id, 0 from accounts) moves group by id order by id'),
             self.sql('select id, cast(balance as signed) from accounts order by id'))
         self.sql('admin check table accounts')
-        for what in ('pessimistic transfers', 'optimistic transfers', 'sums', 'nodes killed', 'leaders moved'):
+        for what in ('pessimistic transfers', 'optimistic transfers', 'sums', 'nodes killed', 'transfer-leader', 'rebuild-peer'):
             self.assertGreater(self.counts[what], 0, what)
 
     def test_sysbench(self):

@@ -132,6 +132,9 @@ class Statements(SqlTest):
         self.assertEqual(self.sql('select name from information_schema.resource_groups'), [('default',)])
 
     def test_what_would_have_no_effect_is_refused(self):
+        # TiDB tries again so many times, once a second.
+        self.sql('set global tidb_ddl_error_count_limit = 2')
+        self.addCleanup(self.sql, 'set global tidb_ddl_error_count_limit = default')
         self.assert_refused('create resource group few ru_per_sec = 10', "only the resource group 'default'")
         self.sql('create table placed (id int)')
         self.assert_refused("alter table placed attributes 'merge_option=deny'", 'no placement policies or attributes')

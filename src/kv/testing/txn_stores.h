@@ -200,10 +200,10 @@ class TxnStores : public store::testing::SimulatedStores {
     world_.RunFor(Seconds(5));
   }
   // All locks of the first region are resolved, by whoever leads it now.
-  void ResolveAllLocks() {
+  void ResolveAllLocks(const std::string& first_key = Key("")) {
     leader_ = AwaitLeaderOf(0);
     const auto locks = std::get<std::vector<mvcc::KeyIsLocked>>(
-        Await(&TxnKv::ScanLocks, mvcc::LockScan{.lower = Key("")}));
+        Await(&TxnKv::ScanLocks, mvcc::LockScan{.lower = first_key}));
     for (const mvcc::KeyIsLocked& lock : locks) {
       const auto status = std::get<txn::StatusOutcome>(
           Await(&TxnKv::CheckStatus, txn::StatusRequest{.primary = lock.lock.primary,

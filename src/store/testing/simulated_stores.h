@@ -100,6 +100,7 @@ class SimulatedStores : public ::testing::Test {
     executors.log = {process.log};
     executors.background = &machine.NewExecutor("background");
     executors.reads = &machine.NewExecutor("reads");
+    executors.queries = {&machine.NewExecutor("query-1"), &machine.NewExecutor("query-2")};
     process.engine = std::make_unique<engine::DamagedEngine>(
         engine::OpenMemoryEngine(machine.disk(), "kv").value(), process.damage);
     process.garbage_filter = std::make_shared<kv::GarbageFilter>(*process.engine);

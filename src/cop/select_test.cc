@@ -1,0 +1,197 @@
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "codec/memcomparable.h"
+#include "cop/testing/plans.h"
+#include "crypto/digest.h"
+
+namespace rutile::cop::testing {
+namespace {
+
+using ::testing::HasSubstr;
+
+std::string Unhex(std::string_view digits) { return *crypto::FromHex(digits); }
+std::string IntDatum(std::int64_t value) { return "\3" + SortedInt(value); }
+std::string TextDatum(std::string_view text) { return "\1" + codec::EncodeMemcomparable(text); }
+std::string IndexKey(const std::string& datums) {
+  return "t" + SortedInt(7) + "_i" + SortedInt(1) + datums;
+}
+
+// The handles from 0 on, with the number `handle % 3` and a text of `handle / 1000`.
+Pairs ManyRows(std::int64_t count) {
+  Pairs pairs;
+  for (std::int64_t i = 0; i < count; ++i)
+    pairs.emplace_back(RowKey(i), RowOf(i % 3, std::to_string(i / 1000)));
+  return pairs;
+}
+
+tipb::DAGRequest ScanOfIndex(std::initializer_list<tipb::ColumnInfo> columns,
+                             std::initializer_list<std::int64_t> primary = {}) {
+  tipb::DAGRequest plan;
+  tipb::IndexScan* scan = AddStep(&plan, tipb::TypeIndexScan)->mutable_idx_scan();
+  for (const tipb::ColumnInfo& column : columns) {
+    plan.add_output_offsets(static_cast<std::uint32_t>(scan->columns_size()));
+    *scan->add_columns() = column;
+  }
+  scan->mutable_primary_column_ids()->Add(primary.begin(), primary.end());
+  return plan;
+}
+
+TEST(TableScans, ReadBothFormatsOfRows) {
+  const Pairs pairs = {{RowKey(-1), Unhex("0802"
+                                          "0809"
+                                          "0804"
+                                          "02046869")},
+                       {RowKey(1), Unhex("8000"
+                                         "0100"
+                                         "0100"
+                                         "0102"
+                                         "0100"
+                                         "fb")},
+                       {RowKey(2), Unhex("8001"
+                                         "0200"
+                                         "0000"
+                                         "0100000002000000"
+                                         "0200000003000000"
+                                         "000178")}};
+  EXPECT_EQ(Select(ScanOfRows(), pairs), "-1 -5 'hi' 1 -5 NULL 2 256 'x' ");
+}
+
+TEST(TableScans, GiveAColumnThatWasAddedLaterItsDefault) {
+  tipb::DAGRequest plan = ScanOfRows(5);
+  tipb::TableScan* scan = plan.mutable_executors(0)->mutable_tbl_scan();
+  *scan->add_columns() = ColumnOf(9, SqlType::kBigInt);
+  scan->mutable_columns(3)->set_default_val(IntDatum(42));
+  *scan->add_columns() = ColumnOf(-3, SqlType::kBigInt);
+  EXPECT_EQ(Select(plan, {{RowKey(1), RowOf(5, "a")}}), "1 5 'a' 42 7 ");
+}
+
+TEST(TableScans, TakeAClusteredKeyFromTheRowFirst) {
+  tipb::DAGRequest plan = ScanOfRows();
+  tipb::TableScan* scan = plan.mutable_executors(0)->mutable_tbl_scan();
+  *scan->mutable_columns(0) = ColumnOf(5, SqlType::kBigInt);
+  scan->add_primary_column_ids(2);
+  scan->add_primary_column_ids(5);
+  const std::string key = RowKey(0).substr(0, 11) + TextDatum("sort key") + IntDatum(9);
+  EXPECT_EQ(Select(plan, {{key, RowOf(1, "text")}}), "9 1 'text' ");
+}
+
+TEST(TableScans, NameTheKeyOfARowThatIsDamaged) {
+  const std::string row = RowOf(1, "text");
+  EXPECT_THAT(Select(ScanOfRows(), {{RowKey(1), row.substr(0, row.size() - 1)}}),
+              HasSubstr(crypto::ToHex(RowKey(1))));
+}
+
+TEST(IndexScans, FindAnIntegerHandleInEachLayout) {
+  const tipb::DAGRequest plan =
+      ScanOfIndex({ColumnOf(2, SqlType::kVarString, kGeneralCollation),
+                   ColumnOf(-1, SqlType::kBigInt), ColumnOf(-3, SqlType::kBigInt)});
+  const std::string handle = Unhex("0000000000000005"), restored = Unhex("8000010000000202006162");
+  EXPECT_EQ(Select(plan, {{IndexKey(TextDatum("AB") + IntDatum(-4)), "0"},
+                          {IndexKey(TextDatum("AB")), handle},
+                          {IndexKey(TextDatum("AB")), "\x08" + restored + handle},
+                          {IndexKey(TextDatum("AB") + IntDatum(6)),
+                           Unhex("007e") + SortedInt(99) + restored}}),
+            "'AB' -4 7 'AB' 5 7 'ab' 5 7 'ab' 6 99 ");
+}
+
+TEST(IndexScans, RestoreTheSpacesOfAClusteredKey) {
+  const tipb::DAGRequest plan =
+      ScanOfIndex({ColumnOf(1, SqlType::kBigInt), ColumnOf(2, SqlType::kVarString)}, {2});
+  const std::string two_spaces = Unhex("80000100000002010002");
+  EXPECT_EQ(
+      Select(plan, {{IndexKey(IntDatum(1) + TextDatum("k")), Unhex("007d01")},
+                    {IndexKey(IntDatum(2)), Unhex("007d017f000a") + TextDatum("k") + two_spaces}}),
+      "1 'k' 2 'k  ' ");
+}
+
+TEST(Answers, InChunksHaveTheseBytes) {
+  tipb::DAGRequest plan = ScanOfRows();
+  plan.set_encode_type(tipb::TypeChunk);
+  plan.mutable_output_offsets()->erase(plan.output_offsets().begin());
+  tipb::SelectResponse response;
+  ASSERT_TRUE(response.ParseFromString(
+      AnswerTo(plan, {{RowKey(1), RowOf(5, "ab")}, {RowKey(2), Unhex("00")}}).value()));
+  EXPECT_EQ(response.encode_type(), tipb::TypeChunk);
+  EXPECT_EQ(crypto::ToHex(response.chunks(0).rows_data()),
+            "020000000100000001"
+            "0500000000000000"
+            "0000000000000000"
+            "020000000100000001"
+            "0000000000000000"
+            "0200000000000000"
+            "0200000000000000"
+            "6162");
+}
+
+TEST(Operators, SelectAndLimitAndTellTheirRows) {
+  tipb::DAGRequest plan = ScanOfRows(1);
+  plan.set_collect_execution_summaries(true);
+  *AddStep(&plan, tipb::TypeSelection)->mutable_selection()->add_conditions() =
+      Apply(tipb::GTInt, {ColumnAt(0), IntConstant(199)});
+  AddStep(&plan, tipb::TypeLimit)->mutable_limit()->set_limit(2);
+  const Result<std::string> answer = AnswerTo(plan, ManyRows(5000));
+  EXPECT_EQ(ShowAnswer(answer), "200 201 ");
+  tipb::SelectResponse response;
+  ASSERT_TRUE(response.ParseFromString(answer.value()));
+  ASSERT_EQ(response.execution_summaries_size(), 3);
+  EXPECT_EQ(response.execution_summaries(0).num_produced_rows(), 384U)
+      << "two batches, and no more";
+  EXPECT_EQ(response.execution_summaries(1).num_produced_rows(), 184U);
+  EXPECT_EQ(response.execution_summaries(2).num_produced_rows(), 2U);
+}
+
+TEST(Operators, TopNSortsBySeveralKeysOverManyBatches) {
+  tipb::DAGRequest plan = ScanOfRows();
+  tipb::TopN* top = AddStep(&plan, tipb::TypeTopN)->mutable_topn();
+  top->set_limit(3);
+  for (const tipb::Expr& key : {ColumnAt(1), ColumnAt(2, SqlType::kVarString)}) {
+    tipb::ByItem* item = top->add_order_by();
+    *item->mutable_expr() = key;
+    item->set_desc(true);
+  }
+  EXPECT_EQ(Select(plan, ManyRows(3005)), "3002 2 '3' 2000 2 '2' 2003 2 '2' ");
+  top->mutable_order_by(1)->mutable_expr()->mutable_field_type()->set_collate(-255);
+  top->set_limit(1);
+  EXPECT_EQ(Select(plan, ManyRows(2)), "0 0 '0' 1 1 '0' ") << "the client sorts what it cannot";
+}
+
+TEST(Operators, AggregateByHashAndInStreams) {
+  for (const tipb::ExecType how : {tipb::TypeAggregation, tipb::TypeStreamAgg}) {
+    tipb::DAGRequest plan = ScanOfRows(5);
+    tipb::Aggregation* groups = AddStep(&plan, how)->mutable_aggregation();
+    *groups->add_agg_func() = Node(tipb::Avg, TypeOf(SqlType::kDecimal), "", {ColumnAt(1)});
+    *groups->add_agg_func() = Node(tipb::Max, TypeOf(SqlType::kBigInt), "", {ColumnAt(0)});
+    *groups->add_agg_func() = Node(tipb::First, TypeOf(SqlType::kBigInt), "", {ColumnAt(0)});
+    *groups->add_group_by() = ColumnAt(2, SqlType::kVarString);
+    EXPECT_EQ(Select(plan, ManyRows(2001)),
+              "1000 999 999 0 '0' 1000 1000 1999 1000 '1' 1 2 2000 2000 '2' ");
+    EXPECT_EQ(Select(plan, {}), "");
+  }
+}
+
+TEST(Operators, GiveGroupsAwayBeforeTheyTakeTooMuch) {
+  tipb::DAGRequest plan = ScanOfRows(1);
+  *AddStep(&plan, tipb::TypeAggregation)->mutable_aggregation()->add_group_by() =
+      ColumnAt(2, SqlType::kVarString);
+  const StillClock clock;
+  const JobPtr job = MakeSelectJob(plan.SerializeAsString(), clock).value();
+  for (int i = 0; i < 400; ++i) {
+    job->Take(RowKey(i), RowOf(0, std::to_string(i) + std::string(60'000, '.')));
+    ASSERT_TRUE(job->EndBatch().ok());
+  }
+  EXPECT_GT(job->answered_rows(), 200U);
+}
+
+TEST(Plans, AreRefusedBeforeARowIsRead) {
+  tipb::DAGRequest plan = ScanOfRows();
+  AddStep(&plan, tipb::TypeJoin);
+  EXPECT_THAT(Select(plan, {}), HasSubstr("TypeJoin (7) is not supported"));
+  EXPECT_THAT(Select(ScanOfRows(4), {}), HasSubstr("more than the 3 columns"));
+  EXPECT_THAT(Select(tipb::DAGRequest(), {}), HasSubstr("list of 1 to"));
+  EXPECT_THAT(ShowAnswer(Feed(MakeSelectJob("\xff", StillClock()), {})),
+              HasSubstr("no tipb.DAGRequest"));
+}
+
+}  // namespace
+}  // namespace rutile::cop::testing

@@ -1,0 +1,190 @@
+#pragma once
+
+#include <cstdint>
+#include <initializer_list>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "codec/integers.h"
+#include "cop/datum.h"
+#include "cop/decimal_formats.h"
+#include "cop/job.h"
+#include "proto/tipb.pb.h"
+
+// Plans and rows as TiDB makes them, for tests.
+namespace rutile::cop::testing {
+
+inline constexpr int kBinCollation = -46;
+inline constexpr int kGeneralCollation = -45;
+inline constexpr std::uint64_t kFlagsOfSelect = 2 | 32 | 64 | 128 | 256;  // Losses are warnings.
+
+class StillClock final : public Clock {
+ public:
+  Instant Now() const override { return {}; }
+  std::uint64_t WallMillis() const override { return 0; }
+};
+
+inline tipb::FieldType TypeOf(SqlType sql, int length = -1, int scale = -1) {
+  tipb::FieldType type;
+  type.set_tp(static_cast<int>(sql));
+  type.set_flen(length);
+  type.set_decimal(scale);
+  type.set_collate(kBinCollation);
+  return type;
+}
+
+inline tipb::FieldType UnsignedType() {
+  tipb::FieldType type = TypeOf(SqlType::kBigInt);
+  type.set_flag(32);
+  return type;
+}
+
+inline std::string SortedInt(std::int64_t value) {
+  std::string bytes;
+  codec::PutBigEndian64(&bytes, static_cast<std::uint64_t>(value) ^ std::uint64_t{1} << 63);
+  return bytes;
+}
+
+inline tipb::Expr Node(tipb::ExprType what, const tipb::FieldType& type,
+                       const std::string& value = "",
+                       std::initializer_list<tipb::Expr> children = {}) {
+  tipb::Expr expr;
+  expr.set_tp(what);
+  expr.set_val(value);
+  *expr.mutable_field_type() = type;
+  for (const tipb::Expr& child : children) *expr.add_children() = child;
+  return expr;
+}
+
+inline tipb::Expr IntConstant(std::int64_t value,
+                              const tipb::FieldType& type = TypeOf(SqlType::kBigInt)) {
+  return Node(tipb::Int64, type, SortedInt(value));
+}
+
+inline tipb::Expr TextConstant(const std::string& text) {
+  return Node(tipb::String, TypeOf(SqlType::kVarString), text);
+}
+
+inline tipb::Expr DecimalConstant(const std::string& text) {
+  std::string bytes;
+  PutDecimal(Decimal::Parse(text).value, 0, &bytes);
+  return Node(tipb::MysqlDecimal, TypeOf(SqlType::kDecimal), bytes);
+}
+
+inline tipb::Expr NullConstant() { return Node(tipb::Null, TypeOf(SqlType::kBigInt)); }
+
+inline tipb::Expr ColumnAt(std::int64_t place, SqlType sql = SqlType::kBigInt) {
+  return Node(tipb::ColumnRef, TypeOf(sql), SortedInt(place));
+}
+
+inline tipb::Expr Apply(int signature, std::initializer_list<tipb::Expr> arguments,
+                        const tipb::FieldType& type = TypeOf(SqlType::kBigInt)) {
+  tipb::Expr expr = Node(tipb::ScalarFunc, type, "", arguments);
+  expr.set_sig(static_cast<tipb::ScalarFuncSig>(signature));
+  return expr;
+}
+
+inline tipb::ColumnInfo ColumnOf(std::int64_t id, SqlType sql, int collation = kBinCollation) {
+  tipb::ColumnInfo column;
+  column.set_column_id(id);
+  column.set_tp(static_cast<int>(sql));
+  column.set_decimal(-1);
+  column.set_collation(collation);
+  column.set_pk_handle(id == -1);
+  return column;
+}
+
+inline std::string RowKey(std::int64_t handle, std::int64_t table = 7) {
+  return std::string("t").append(SortedInt(table)).append("_r").append(SortedInt(handle));
+}
+
+// Of the second format, with the columns 1 and 2: an integer and a text.
+inline std::string RowOf(std::int64_t number, const std::string& text) {
+  std::string row("\x80\0\2\0\0\0\1\2\x08\0", 10);
+  row.push_back(static_cast<char>(8 + text.size()));
+  row.push_back(static_cast<char>((8 + text.size()) >> 8));
+  codec::PutFixed64(&row, static_cast<std::uint64_t>(number));
+  return row + text;
+}
+
+// Scans the handle and those two columns, and answers with the first so many of what comes out.
+inline tipb::DAGRequest ScanOfRows(std::uint32_t outputs = 3) {
+  tipb::DAGRequest plan;
+  plan.set_flags(kFlagsOfSelect);
+  tipb::TableScan* scan = plan.add_executors()->mutable_tbl_scan();
+  *scan->add_columns() = ColumnOf(-1, SqlType::kBigInt);
+  *scan->add_columns() = ColumnOf(1, SqlType::kBigInt);
+  *scan->add_columns() = ColumnOf(2, SqlType::kVarString);
+  for (std::uint32_t i = 0; i < outputs; ++i) plan.add_output_offsets(i);
+  return plan;
+}
+
+inline tipb::Executor* AddStep(tipb::DAGRequest* plan, tipb::ExecType type) {
+  tipb::Executor* step = plan->add_executors();
+  step->set_tp(type);
+  return step;
+}
+
+using Pairs = std::vector<std::pair<std::string, std::string>>;
+
+// As a Query does, without an engine.
+inline Result<std::string> Feed(Result<JobPtr> made, const Pairs& pairs) {
+  RUTILE_RETURN_IF_ERROR(made.status());
+  Job& job = *made.value();
+  for (std::size_t next = 0; next < pairs.size() && job.wanted() > 0;) {
+    for (std::size_t left = job.wanted(); left > 0 && next < pairs.size(); --left, ++next) {
+      job.Take(pairs[next].first, pairs[next].second);
+    }
+    RUTILE_RETURN_IF_ERROR(job.EndBatch());
+  }
+  return job.Finish();
+}
+
+inline std::string ShowDatum(std::string_view datum) {
+  if (const std::optional<std::int64_t> number = IntOfDatum(datum)) {
+    const bool is_unsigned = datum.front() == static_cast<char>(DatumFlag::kUnsigned);
+    return is_unsigned ? std::to_string(static_cast<std::uint64_t>(*number))
+                       : std::to_string(*number);
+  }
+  std::string_view body = datum.substr(1);
+  switch (static_cast<DatumFlag>(datum.front())) {
+    case DatumFlag::kNull: return "NULL";
+    case DatumFlag::kDecimal: return TakeDecimal(&body)->ToString();
+    case DatumFlag::kReal: return std::to_string(DecodeSortedReal(body.data()));
+    default: {
+      codec::Reader reader(body);
+      reader.Varint();
+      return std::string("'").append(reader.rest()).append("'");
+    }
+  }
+}
+
+// The values of a plain answer with a space after each; then its warnings or its error, by code.
+inline std::string ShowAnswer(const Result<std::string>& answer) {
+  if (!answer.ok()) return answer.status().ToString();
+  tipb::SelectResponse response;
+  if (!response.ParseFromString(answer.value())) return "no answer";
+  if (response.has_error()) return "error " + std::to_string(response.error().code());
+  std::string shown;
+  for (const tipb::Chunk& chunk : response.chunks()) {
+    for (std::string_view rest = chunk.rows_data(); !rest.empty();) {
+      shown.append(ShowDatum(TakeDatum(&rest).value())).append(" ");
+    }
+  }
+  for (const tipb::Error& warning : response.warnings()) {
+    shown.append("warning ").append(std::to_string(warning.code())).append(" ");
+  }
+  return shown;
+}
+
+inline Result<std::string> AnswerTo(const tipb::DAGRequest& plan, const Pairs& pairs) {
+  static const StillClock clock;
+  return Feed(MakeSelectJob(plan.SerializeAsString(), clock), pairs);
+}
+
+inline std::string Select(const tipb::DAGRequest& plan, const Pairs& pairs) {
+  return ShowAnswer(AnswerTo(plan, pairs));
+}
+
+}  // namespace rutile::cop::testing

@@ -1,0 +1,173 @@
+#include "rpc/services/coprocessor_calls.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "cop/query.h"
+#include "cop/testing/plans.h"
+#include "kv/testing/txn_stores.h"
+
+namespace rutile::rpc {
+namespace {
+
+namespace plans = cop::testing;
+using ::testing::HasSubstr;
+
+// Two regions in a simulated world: the rows of table 7, and those of table 8.
+class CoprocessorCalls : public kv::testing::TxnStores {
+ protected:
+  using Pending = std::shared_ptr<std::optional<coprocessor::Response>>;
+
+  CoprocessorCalls() { regions_ = 2; }
+  std::string BorderOf(std::uint64_t number) const override {
+    return codec::EncodeMemcomparable(
+        plans::RowKey(INT64_MIN, 7 + static_cast<std::int64_t>(number)));
+  }
+
+  static std::vector<std::string> Keys(std::int64_t count) {
+    std::vector<std::string> keys;
+    for (std::int64_t i = 0; i < count; ++i) keys.push_back(plans::RowKey(i));
+    return keys;
+  }
+  static void SetRange(coprocessor::KeyRange* range, std::int64_t from, std::int64_t to,
+                       std::int64_t table = 7) {
+    range->set_start(plans::RowKey(from, table));
+    range->set_end(plans::RowKey(to, table));
+  }
+  coprocessor::Request RequestOf(const tipb::DAGRequest& plan) {
+    coprocessor::Request request;
+    request.mutable_context()->set_region_id(kRegion.value());
+    request.set_tp(cop::Request::kSelect);
+    request.set_data(plan.SerializeAsString());
+    request.set_start_ts(Now().value());
+    SetRange(request.add_ranges(), 0, 10'000);
+    return request;
+  }
+  static tipb::DAGRequest Sum() {
+    tipb::DAGRequest plan = plans::ScanOfRows(1);
+    *plans::AddStep(&plan, tipb::TypeStreamAgg)->mutable_aggregation()->add_agg_func() =
+        plans::Node(tipb::Sum, plans::TypeOf(cop::SqlType::kDecimal), "", {plans::ColumnAt(1)});
+    return plan;
+  }
+  Pending Begin(std::size_t i, const coprocessor::Request& request) {
+    auto pending = std::make_shared<std::optional<coprocessor::Response>>();
+    auto response = std::make_shared<coprocessor::Response>();
+    AnswerCoprocessor({.txn = *kv_[i], .served = served_, .clock = store(i).clock()}, request,
+                      response.get(), [pending, response] { *pending = *response; });
+    return pending;
+  }
+  coprocessor::Response Ask(const coprocessor::Request& request) {
+    const Pending pending = Begin(leader_, request);
+    EXPECT_FALSE(pending->has_value() && !(*pending)->data().empty())
+        << "not on the caller's thread";
+    EXPECT_TRUE(world_.RunUntil([&] { return pending->has_value(); }, Seconds(10)));
+    return pending->value_or(coprocessor::Response());
+  }
+
+  const Served served_ = {};
+};
+
+TEST_F(CoprocessorCalls, ALockIsInTheWayUnlessTheReaderKnowsBetter) {
+  Write(Keys(10), plans::RowOf(1, ""));
+  const mvcc::Timestamp start = Now();
+  Must(Await(&kv::TxnKv::Prewrite, Puts({plans::RowKey(5)}, plans::RowOf(101, ""), start)));
+  coprocessor::Request request = RequestOf(Sum());
+  const coprocessor::Response locked = Ask(request);
+  EXPECT_EQ(locked.locked().key(), plans::RowKey(5));
+  EXPECT_EQ(locked.data(), "");
+  request.mutable_context()->add_resolved_locks(start.value());
+  EXPECT_EQ(plans::ShowAnswer(Ask(request).data()), "10 ");
+  request.mutable_context()->clear_resolved_locks();
+  request.mutable_context()->add_committed_locks(start.value());
+  EXPECT_EQ(plans::ShowAnswer(Ask(request).data()), "110 ");
+}
+
+TEST_F(CoprocessorCalls, PagesMakeUpTheWholeInBothDirections) {
+  Write(Keys(700), plans::RowOf(1, ""));
+  for (const bool is_descending : {false, true}) {
+    tipb::DAGRequest plan = plans::ScanOfRows(1);
+    plan.mutable_executors(0)->mutable_tbl_scan()->set_desc(is_descending);
+    coprocessor::Request request = RequestOf(plan);
+    const std::string whole = plans::ShowAnswer(Ask(request).data());
+    EXPECT_THAT(whole, ::testing::StartsWith(is_descending ? "699 698 " : "0 1 "));
+    request.set_paging_size(100);
+    std::string paged;
+    int pages = 0;
+    for (bool has_more = true; has_more; ++pages) {
+      const coprocessor::Response page = Ask(request);
+      paged += plans::ShowAnswer(page.data());
+      has_more = page.has_range();
+      coprocessor::KeyRange* rest = request.mutable_ranges(0);
+      is_descending ? rest->set_end(page.range().start()) : rest->set_start(page.range().end());
+    }
+    EXPECT_EQ(paged, whole);
+    EXPECT_EQ(pages, 6);
+  }
+}
+
+TEST_F(CoprocessorCalls, EachFurtherRegionHasItsOwnAnswer) {
+  Write(Keys(10), plans::RowOf(2, ""));
+  coprocessor::Request request = RequestOf(Sum());
+  for (const RegionId region : {kRegion, RegionId(4711)}) {
+    coprocessor::StoreBatchTask* task = request.add_tasks();
+    task->set_task_id(region.value());
+    task->set_region_id(region.value());
+    task->mutable_region_epoch()->set_version(store(leader_).Gate(kRegion)->region->epoch.version);
+    task->mutable_region_epoch()->set_conf_ver(
+        store(leader_).Gate(kRegion)->region->epoch.conf_version);
+    SetRange(task->add_ranges(), 3, 4);
+  }
+  const coprocessor::Response response = Ask(request);
+  EXPECT_EQ(plans::ShowAnswer(response.data()), "20 ");
+  EXPECT_EQ(plans::ShowAnswer(response.batch_responses(0).data()), "2 ");
+  EXPECT_EQ(response.batch_responses(1).task_id(), 4711U);
+  EXPECT_TRUE(response.batch_responses(1).region_error().has_region_not_found());
+}
+
+TEST_F(CoprocessorCalls, NoPartOfARangeIsLeftOutWithoutAWord) {
+  coprocessor::Request request = RequestOf(Sum());
+  SetRange(request.add_ranges(), 0, 1, 8);
+  EXPECT_THAT(Ask(request).other_error(), HasSubstr("beyond the end of region"));
+  SetRange(request.add_ranges(), 0, 1, 6);
+  EXPECT_TRUE(Ask(request).region_error().has_key_not_in_region());
+  request.clear_ranges();
+  EXPECT_THAT(Ask(request).other_error(), HasSubstr("needs a range"));
+}
+
+// Each transaction sets all rows to one number, in one phase: their locks are in memory only.
+TEST_F(CoprocessorCalls, ASumIsOfOneMomentWhileLeadersMoveAndDie) {
+  constexpr std::int64_t kRows = 300;
+  Write(Keys(kRows), plans::RowOf(0, ""));
+  std::vector<std::pair<coprocessor::Request, std::string>> answered;
+  int locked = 0;
+  for (std::uint64_t seed = 1; seed <= 120; ++seed) {
+    SeededRandom random(seed);
+    const std::size_t leader = AwaitLeaderOf(0);
+    kv_[leader]->Prewrite(Header(),
+                          OnePhase(Keys(kRows), plans::RowOf(static_cast<std::int64_t>(seed), "")),
+                          [](const auto&) {});
+    world_.RunFor(Microseconds(static_cast<std::int64_t>(random.Below(4000))));
+    coprocessor::Request request = RequestOf(Sum());
+    request.mutable_context()->set_replica_read(true);
+    const std::size_t asked = random.Below(kStores);
+    const Pending pending = Begin(kv_[asked] != nullptr ? asked : leader, request);
+    if (random.OneIn(4)) Disturb(random, 2);
+    world_.RunFor(Seconds(2));
+    if (!*pending || (*pending)->has_region_error()) continue;
+    locked += (*pending)->has_locked() ? 1 : 0;
+    if (!(*pending)->has_locked())
+      answered.emplace_back(request, plans::ShowAnswer((*pending)->data()));
+  }
+  RestartAll();
+  ResolveAllLocks(plans::RowKey(0));
+  for (const auto& [request, sum] : answered) {
+    EXPECT_EQ(std::stoll(sum) % kRows, 0);
+    EXPECT_EQ(plans::ShowAnswer(Ask(request).data()), sum)
+        << "a read at the same timestamp says the same";
+  }
+  EXPECT_GT(answered.size(), 20U);
+  EXPECT_GT(locked, 0);
+}
+
+}  // namespace
+}  // namespace rutile::rpc

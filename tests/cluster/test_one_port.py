@@ -1,0 +1,88 @@
+"""What TiDB and its tools ask on the clients' port beside transactions. tests/tidb has TiDB itself."""
+import json
+import os
+import shutil
+import socket
+import subprocess
+import unittest
+
+import wire
+from certificates import TlsTest
+from harness import PATIENCE_SECONDS, page, run, wait_until
+
+
+def exchange(port, *parts):
+    """All that comes back for a request that is sent in these parts."""
+    with socket.create_connection(('127.0.0.1', port), timeout=PATIENCE_SECONDS) as connection:
+        connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        for part in parts:
+            connection.sendall(part)
+        return connection.makefile('rb').read()
+
+
+def post(port, route, body):
+    data = json.dumps(body).encode()
+    return exchange(port, b'P', f'OST /pd/api/v1/{route} HTTP/1.1\r\ncontent-LENGTH: {len(data)}\r\n\r\n'.encode(), data)
+
+
+class OnePort(TlsTest):
+    def test_it_speaks_grpc_and_http(self):
+        node = self.serving()
+        self.assert_ok(run('put', 'k', 'v', at=node.address))
+        self.assertEqual(json.loads(page(node.port, '/pd/api/v1/status'))['kernel_type'], 'Classic')
+        self.assertEqual(json.loads(page(node.port, '/pd/api/v1/min-resolved-ts'))['min_resolved_ts'], 0)
+        self.assertEqual(json.loads(page(node.port, '/pd/api/v1/config/rules/group/tiflash')), [])
+        wait_until('the store', lambda: json.loads(page(node.port, '/pd/api/v1/stores'))['count'] == 1)
+        self.assertRegex(exchange(node.port, b'GET /metrics HTTP/1.1\r\n\r\n'), b'(?s)^HTTP/1.1 404.*does not serve GET /metrics')
+
+    def test_a_rule_is_taken_only_if_it_has_no_effect(self):
+        port = self.serving().port
+        self.assertIn(b' 200 ', post(port, 'config/placement-rule', [{'group_id': 'TiDB_DDL_1', 'rules': None}]))
+        self.assertIn(b' 200 ', post(port, 'config/region-label/rule', {'labels': [{'key': 'schedule', 'ttl': '3m'}]}))
+        for route, body in (('config/placement-rule', [{'rules': [{'count': 5}]}]), ('config/placement-rule', 7),
+                            ('config/region-label/rule', {'labels': [{'key': 'merge_option'}]})):
+            self.assertRegex(post(port, route, body), b'(?s)^HTTP/1.1 400.*no placement policies')
+
+    def test_what_is_no_request_is_refused(self):
+        node = self.serving()
+        self.assertIn(b' 400 ', exchange(node.port, b'GEnerous nonsense\r\n\r\n'))
+        self.assertIn(b' 413 ', exchange(node.port, b'POST / HTTP/1.1\r\nContent-Length: 2000000\r\n\r\n'))
+        self.assert_ok(run('put', 'k', 'v', at=node.address))
+
+    @unittest.skipUnless(shutil.which('curl'), 'there is no curl')
+    def test_with_tls_and_access_control_it_is_for_users_in_both_versions_of_http(self):
+        ca = self.authority('ours')
+        root = ('--token-file', self.file('secret', 'the-secret-of-this-cluster\n'))
+        node = self.serving('data', *self.certificate('node', 'ours'), '--tls-ca', ca, '--access-control', 'on',
+                            '--secret-file', root[1])
+        ada = self.certificate('ada', 'ours')
+
+        def ask(version, *flags):
+            return subprocess.check_output(
+                ['curl', '-s', '--noproxy', '*', f'--http{version}', '--cacert', ca, '--cert', ada[1], '--key', ada[3], *flags,
+                 '-w', ' %{http_version} %{http_code}', f'https://{node.address}/pd/api/v1/version'],
+                text=True, env={'PATH': os.environ['PATH']})
+        for version in ('1.1', '2'):
+            self.assertRegex(ask(version), f"(?s)certificate for 'ada'.* {version} 401$")
+            self.assertRegex(ask(version, '-H', 'Authorization: Bearer the-secret-of-this-cluster'), f' {version} 200$')
+        self.assert_ok(run('access', 'add-user', 'ada', *root, *ada, '--tls-ca', ca, at=node.address))
+        for version in ('1.1', '2'):
+            wait_until('ada to be known', lambda: ask(version) == f'{{"version":"v8.5.0"}} {version} 200')
+
+    def test_there_is_one_resource_group(self):
+        address = self.serving().address
+
+        def ask(method, *fields):
+            return wire.fields(wire.call(address, f'/resource_manager.ResourceManager/{method}', wire.message(*fields)))
+        self.assertEqual(wire.fields(ask('GetResourceGroup', (1, b'default'))[2][0])[1], [b'default'])
+        self.assertEqual(len(ask('ListResourceGroups')[2]), 1)
+        for refused in (ask('GetResourceGroup', (1, b'other')), ask('AddResourceGroup'), ask('DeleteResourceGroup')):
+            self.assertIn(b"only the resource group 'default'", refused[1][0])
+
+    def test_the_playground_refuses_a_tidb_that_it_cannot_run(self):
+        self.assert_error(run('playground', '--tidb', self.path('none')), 2, 'no such program', 'docs/tidb.md')
+        self.assert_error(run('playground', '--tidb', 'true', '--api-version', 'v2'), 2, '--api-version v1')
+        self.assert_error(run('playground', '--nodes', '1', '--dir', self.scratch, '--tidb', 'false'), 3, 'TiDB has ended',
+                          'tidb.log')
+        with open(self.path('tidb-init.sql'), encoding='ascii') as written:
+            self.assert_ok(run('tidb-sql'), written.read())
