@@ -75,6 +75,11 @@ add_executable(rutile_scan_bench scan/scan_bench.cc)
 target_link_libraries(rutile_scan_bench PRIVATE rutile_engine rutile_mvcc CLI11::CLI11 fmt::fmt
                       rutile_options rutile_warnings)
 
+# Queries of TiDB's likewise.
+add_executable(rutile_query_bench scan/query_bench.cc)
+target_link_libraries(rutile_query_bench PRIVATE rutile_cop rutile_engine CLI11::CLI11 fmt::fmt
+                      rutile_options rutile_warnings)
+
 # Transactions beside raw requests, for bench/transactions.
 add_executable(rutile_txn_bench txn/session.cc txn/txn_bench.cc)
 target_link_libraries(rutile_txn_bench PRIVATE rutile_load rutile_engine rutile_proto CLI11::CLI11

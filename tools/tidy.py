@@ -38,7 +38,7 @@ LAYERS = {
     'cmd': BELOW_NODE | {'access', 'backup', 'client', 'client_grpc', 'cop', 'node', 'proto', 'rpc', 'rpc_seam',
                          'rpc_services', 'rpc_wire', 'bench', 'sim'},
     'sim': BELOW_NODE | {'client', 'node', 'proto', 'rpc_services', 'testing', 'raft_testing', 'sim_oracle', 'sim_picture'},
-    'bench': BELOW_NODE | {'client', 'client_grpc', 'node', 'proto', 'rpc', 'testing'},
+    'bench': BELOW_NODE | {'client', 'client_grpc', 'cop', 'node', 'proto', 'rpc', 'testing'},
     'testing': set(),
 }
 

@@ -99,16 +99,12 @@ std::vector<std::string> ServeArguments(const Node& node, const std::vector<Node
   for (const Node& member : nodes) {
     cluster += (cluster.empty() ? "" : ",") + member.name + "=" + member.address();
   }
-  std::vector<std::string> arguments = {
-      "rutile", "serve", "--name", node.name, "--listen", node.address(), "--status-listen",
-      "127.0.0.1:" + std::to_string(node.status_port), "--data", dir + "/" + node.name, "--cluster",
-      cluster, "--api-version", flags.api_version, "--region-bytes",
-      std::to_string(flags.region_bytes),
-      // The machine is for other things, too.
-      "--block-cache-bytes", "67108864"};
-  // TiDB says itself how long old versions are kept.
-  if (!flags.tidb.empty()) arguments.insert(arguments.end(), {"--gc-interval-ms", "0"});
-  return arguments;
+  return {"rutile", "serve", "--name", node.name, "--listen", node.address(), "--status-listen",
+          "127.0.0.1:" + std::to_string(node.status_port), "--data", dir + "/" + node.name,
+          "--cluster", cluster, "--api-version", flags.api_version, "--region-bytes",
+          std::to_string(flags.region_bytes),
+          // The machine is for other things, too.
+          "--block-cache-bytes", "67108864"};
 }
 
 // The child dies with its parent, and a Ctrl-C at the terminal reaches the parent only.

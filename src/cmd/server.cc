@@ -45,6 +45,7 @@
 #include "rpc/services/placement_service.h"
 #include "rpc/services/raw_service.h"
 #include "rpc/services/resource_groups.h"
+#include "rpc/services/txn_safe_point.h"
 #include "rpc/services/txn_service.h"
 #include "rpc/split_calls.h"
 #include "rpc/wire/h2_channel.h"
@@ -667,7 +668,11 @@ void Server::Parts::StartGarbageKeeper() {
   options.client.endpoints = NodeAddresses();
   garbage_ = std::make_unique<client::GarbageKeeper>(
       std::move(options), options_.gc_interval,
-      client::GarbageKeeper::Node{.makes_rounds = [this] { return node_->placement().IsLeader(); },
+      client::GarbageKeeper::Node{.makes_rounds =
+                                      [this] {
+                                        return node_->placement().IsLeader() &&
+                                               !rpc::IsCollectedByTidb(*node_->placement().View());
+                                      },
                                   .on_round =
                                       [this](const Result<client::GarbageRound>& round) {
                                         garbage_report_.OnRound(round);

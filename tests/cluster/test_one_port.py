@@ -79,6 +79,25 @@ class OnePort(TlsTest):
         for refused in (ask('GetResourceGroup', (1, b'other')), ask('AddResourceGroup'), ask('DeleteResourceGroup')):
             self.assertIn(b"only the resource group 'default'", refused[1][0])
 
+    def test_garbage_is_left_to_a_tidb_that_has_run_here(self):
+        flags = ('--gc-interval-ms', '100', '--gc-life-ms', '1000')
+        alone, with_tidb = self.serving('alone', *flags), self.serving('with-tidb', '--gc-interval-ms', '0')
+        self.assert_ok(run('put', 'k', 'v', at=with_tidb.address))
+        wait_until('placement', lambda: wire.call(with_tidb.address, '/etcdserverpb.KV/Put',
+                                                  wire.message((1, b'/tidb/ddl/global_schema_version'), (2, b'1'))))
+        self.assertEqual(with_tidb.stop(), 0)
+        with_tidb = self.serving('with-tidb', *flags)
+        self.assert_ok(run('put', 'k', 'v', at=with_tidb.address))
+
+        def safe_point(node):
+            return wire.fields(wire.call(node.address, '/pdpb.PD/GetGCSafePoint', b'')).get(2, [0])[0]
+        for _ in range(10):
+            before = safe_point(alone)
+            wait_until('another round', lambda: safe_point(alone) > before)
+        self.assertEqual(safe_point(with_tidb), 0)
+        self.assert_ok(run('gc', at=with_tidb.address))
+        self.assertGreater(safe_point(with_tidb), 0)
+
     def test_the_playground_refuses_a_tidb_that_it_cannot_run(self):
         self.assert_error(run('playground', '--tidb', self.path('none')), 2, 'no such program', 'docs/tidb.md')
         self.assert_error(run('playground', '--tidb', 'true', '--api-version', 'v2'), 2, '--api-version v1')

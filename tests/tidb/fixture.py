@@ -22,7 +22,7 @@ class SqlTest(unittest.TestCase):
         cls.scratch = scratch.name
         ports = {f'n{i + 1}': harness.free_port() for i in range(cls.NODES)}
         members = ','.join(f'{name}=127.0.0.1:{port}' for name, port in ports.items())
-        cls.nodes = [harness.Node(f'{cls.scratch}/{name}', '--cluster', members, '--gc-interval-ms', '0', *cls.FLAGS,
+        cls.nodes = [harness.Node(f'{cls.scratch}/{name}', '--cluster', members, *cls.FLAGS,
                                   name=name, port=port).start() for name, port in ports.items()]
         for node in cls.nodes:
             cls.addClassCleanup(node.kill)

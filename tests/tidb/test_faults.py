@@ -136,7 +136,7 @@ class Faults(SqlTest):
         def sysbench(*arguments):
             return subprocess.check_output(
                 ['sysbench', 'oltp_read_write', '--mysql-host=127.0.0.1', f'--mysql-port={self.server.port}', '--mysql-user=root',
-                 '--mysql-db=test', '--table-size=50000', '--threads=4', *arguments], text=True)
+                 '--mysql-db=test', '--table-size=50000', '--auto-inc=off', '--threads=4', *arguments], text=True)
         sysbench('prepare')
         with self.beside(self.faults('sbtest1', 50_000)):
             report = sysbench(f'--time={LOAD_SECONDS}', 'run')

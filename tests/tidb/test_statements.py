@@ -10,6 +10,8 @@ import tidb
 from fixture import SqlTest
 from tidb import harness
 
+import certificates  # Beside the harness.
+
 
 class Statements(SqlTest):
     NODES = 3
@@ -151,6 +153,26 @@ class Statements(SqlTest):
         self.assertEqual(session.value(f'select count(*) from past as of timestamp {then}'), '32')
         session(f"set tidb_replica_read = 'leader', tidb_snapshot = {then}")
         self.assertEqual(session.value('select count(*) from past'), '32')
+
+
+class Secured(certificates.TlsTest):
+    def test_tidb_is_a_user_with_a_certificate(self):
+        ca = ('--tls-ca', self.authority('ours'))
+        secret = self.file('secret', 'the-secret-of-this-cluster\n')
+        nodes = self.serving_cluster(*self.certificate('node', 'ours'), *ca, '--access-control', 'on', '--secret-file', secret)
+        own = self.certificate('tidb', 'ours')
+        for words in (('add-user', 'tidb'), ('grant', 'sql', 'admin'), ('assign', 'tidb', 'sql')):
+            self.assert_ok(harness.run('access', *words, '--token-file', secret, *own, *ca, at=harness.endpoints(nodes)))
+        server = tidb.Server(self.path('tidb'), harness.endpoints(nodes),
+                             f'[security]\ncluster-ssl-ca = "{ca[1]}"\ncluster-ssl-cert = "{own[1]}"\ncluster-ssl-key = "{own[3]}"\n')
+        self.addCleanup(server.kill)
+        sql = server.session()
+        self.addCleanup(sql.close)
+        for statement in ('create table t (a int)', 'insert into t values (1), (2)', 'alter table t add index (a)'):
+            sql(statement)
+        self.assertEqual(sql.value('select sum(a) from t use index (a)'), '3')
+        self.assertEqual(sql.value('select count(*) from information_schema.tikv_store_status'), '3')
+        sql('drop table t')
 
 
 class Playground(harness.ClusterTest):

@@ -123,6 +123,11 @@ std::uint64_t TxnSafePoint(const State& state) {
   return std::max(state.gc_safe_point, value == state.values.end() ? 0 : NumberOf(value->second));
 }
 
+bool IsCollectedByTidb(const State& state) {
+  // Its first start writes it, and without a lease.
+  return state.values.find("/tidb/ddl/global_schema_version") != state.values.end();
+}
+
 std::optional<Blocker> FindBlocker(const State& state, std::uint64_t target,
                                    std::uint64_t now_seconds) {
   std::optional<Blocker> lowest;

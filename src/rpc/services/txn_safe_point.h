@@ -28,6 +28,10 @@ struct Blocker {
   placement::ServiceSafePoint point = {};
   std::string description = {};
 };
+// Whether a TiDB has ever run on the cluster. Its users tell it how long versions live, so the
+// cluster's own rounds must not decide that, also while no TiDB runs.
+bool IsCollectedByTidb(const placement::State& state);
+
 // Who needs the oldest of what lies below `target`, if anybody does.
 std::optional<Blocker> FindBlocker(const placement::State& state, std::uint64_t target,
                                    std::uint64_t now_seconds);

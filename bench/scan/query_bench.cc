@@ -1,0 +1,167 @@
+// What a query of TiDB's costs in the process, on one core, beside a bare iterator of RocksDB over
+// the same records.
+//
+//   rutile_query_bench DIRECTORY [--rows N] [--rounds R]
+//
+// A row has an integer, a decimal and a text of 20 bytes. All are in the block cache. The two in
+// turn.
+
+#include <fmt/format.h>
+
+#include <CLI/CLI.hpp>
+#include <chrono>
+#include <filesystem>
+#include <string>
+#include <vector>
+
+#include "bench/engine_fill.h"
+#include "bench/median.h"
+#include "cop/query.h"
+#include "cop/testing/plans.h"
+#include "engine/rocks/rocks_engine.h"
+#include "mvcc/keys.h"
+#include "mvcc/records.h"
+
+namespace rutile::bench {
+namespace {
+
+namespace plans = cop::testing;
+using cop::SqlType;
+
+struct Flags {
+  std::string directory = {};
+  std::int64_t rows = 1'000'000;
+  int rounds = 7;
+};
+
+constexpr std::int64_t kShops = 100;
+
+std::string SaleRow(std::int64_t id) {
+  std::string price;
+  cop::PutDecimal(cop::Decimal(id % 5000, 2), 8, &price);
+  // Three columns that end after 1, 21 and 28 bytes.
+  return std::string("\x80\0\3\0\0\0\1\2\3\1\0\x15\0\x1c\0", 15) + static_cast<char>(id % kShops) +
+         fmt::format("{:020}", id * 7919) + price;
+}
+
+void Fill(engine::KvEngine& engine, std::int64_t rows) {
+  EngineFill fill(engine);
+  for (std::int64_t id = 0; id < rows; ++id) {
+    fill.Put(engine::Family::kWrite, mvcc::VersionKey(plans::RowKey(id), mvcc::Timestamp(1000)),
+             mvcc::EncodeWrite({.start = mvcc::Timestamp(900), .short_value = SaleRow(id)}));
+  }
+  fill.Finish();
+}
+
+// Of the handle, the shop, the note and the price, as far as `ids` names them.
+tipb::DAGRequest ScanOf(std::initializer_list<std::int64_t> ids, std::uint32_t outputs) {
+  tipb::DAGRequest plan;
+  plan.set_encode_type(tipb::TypeChunk);
+  tipb::TableScan* scan = plan.add_executors()->mutable_tbl_scan();
+  for (const std::int64_t id : ids) {
+    *scan->add_columns() = plans::ColumnOf(id, id == 2   ? SqlType::kVarString
+                                               : id == 3 ? SqlType::kDecimal
+                                                         : SqlType::kBigInt);
+  }
+  for (std::uint32_t i = 0; i < outputs; ++i) plan.add_output_offsets(i);
+  return plan;
+}
+
+std::vector<std::pair<std::string, tipb::DAGRequest>> Plans() {
+  tipb::DAGRequest count = ScanOf({-1}, 1);
+  *plans::AddStep(&count, tipb::TypeStreamAgg)->mutable_aggregation()->add_agg_func() =
+      plans::Node(tipb::Count, plans::TypeOf(SqlType::kBigInt), "", {plans::IntConstant(1)});
+  tipb::DAGRequest filter = ScanOf({-1, 1, 2}, 3);
+  *plans::AddStep(&filter, tipb::TypeSelection)->mutable_selection()->add_conditions() =
+      plans::Apply(tipb::EQInt, {plans::ColumnAt(1), plans::IntConstant(7)});
+  tipb::DAGRequest sum = ScanOf({1, 3}, 2);
+  tipb::Aggregation* groups = plans::AddStep(&sum, tipb::TypeAggregation)->mutable_aggregation();
+  *groups->add_group_by() = plans::ColumnAt(0);
+  *groups->add_agg_func() = plans::Node(tipb::Sum, plans::TypeOf(SqlType::kDecimal), "",
+                                        {plans::ColumnAt(1, SqlType::kDecimal)});
+  return {{"`count(*)`", count},
+          {"one row in 100, by a condition", filter},
+          {"a sum of decimals in 100 groups", sum},
+          {"all rows, an integer and a text", ScanOf({1, 2}, 2)}};
+}
+
+// These return how many bytes they have seen.
+std::size_t ReadBare(const engine::Snapshot& snapshot) {
+  std::size_t bytes = 0;
+  const auto iterator = snapshot.NewIterator(engine::Family::kWrite, {});
+  for (iterator->Seek({}); iterator->Valid(); iterator->Next()) {
+    bytes += iterator->key().size() + iterator->value().size();
+  }
+  Must(iterator->status());
+  return bytes;
+}
+
+// In pages, as TiDB asks for them.
+std::size_t RunQuery(const engine::Snapshot& snapshot, const tipb::DAGRequest& plan) {
+  const plans::StillClock clock;
+  const mvcc::View view{.at = mvcc::Timestamp(2000)};
+  const mvcc::LockMap locks;
+  cop::Request request{.data = std::make_shared<const std::string>(plan.SerializeAsString()),
+                       .ranges = {{plans::RowKey(0), plans::RowKey(INT64_MAX)}},
+                       .page_rows = 50'000};
+  for (std::size_t bytes = 0;;) {
+    const auto query =
+        cop::Query::Prepare(
+            request,
+            {.snapshot = snapshot, .view = view, .locks = locks, .within = {}, .clock = clock})
+            .value();
+    for (cop::Query::Progress progress; !progress.is_done; bytes += progress.read_bytes) {
+      progress = query->Step().value();
+    }
+    const cop::Answer answer = query->Finish().value();
+    if (!answer.page) return bytes;
+    request.ranges.front().lower = answer.page->upper;
+  }
+}
+
+template <class Read>
+double RowsASecond(std::int64_t rows, Read read) {
+  const auto begin = std::chrono::steady_clock::now();
+  const std::size_t bytes = read();
+  const std::chrono::duration<double> took = std::chrono::steady_clock::now() - begin;
+  RUTILE_CHECK(bytes >= static_cast<std::size_t>(rows) * plans::RowKey(0).size(),
+               "not all rows were read");
+  return static_cast<double>(rows) / took.count();
+}
+
+void Measure(const Flags& flags, const std::string& directory) {
+  const auto engine = engine::OpenRocksEngine({.directory = directory}).value();
+  Fill(*engine, flags.rows);
+  const auto snapshot = engine->GetSnapshot();
+  ReadBare(*snapshot);  // Blocks come into the cache.
+  fmt::print(
+      "| query | iterator, rows a second | query, rows a second | ratio |\n|---|---|---|---|\n");
+  for (const auto& one : Plans()) {
+    std::vector<double> iterators, queries, ratios;
+    for (int round = 0; round < flags.rounds; ++round) {
+      iterators.push_back(RowsASecond(flags.rows, [&] { return ReadBare(*snapshot); }));
+      queries.push_back(RowsASecond(flags.rows, [&] { return RunQuery(*snapshot, one.second); }));
+      ratios.push_back(queries.back() / iterators.back());
+    }
+    fmt::print("| {} | {:.0f} | {:.0f} | **{:.2f}** |\n", one.first, Median(iterators),
+               Median(queries), Median(ratios));
+  }
+}
+
+}  // namespace
+}  // namespace rutile::bench
+
+int main(int argc, char** argv) {
+  rutile::bench::Flags flags;
+  CLI::App app("A query of TiDB's beside a bare iterator");
+  app.add_option("directory", flags.directory, "Where the engine is made")->required();
+  app.add_option("--rows", flags.rows)->check(CLI::PositiveNumber);
+  app.add_option("--rounds", flags.rounds)->check(CLI::PositiveNumber);
+  CLI11_PARSE(app, argc, argv);
+  const std::string directory = flags.directory + "/query";
+  std::filesystem::remove_all(directory);
+  std::filesystem::create_directories(directory);
+  rutile::bench::Measure(flags, directory);
+  std::filesystem::remove_all(directory);
+  return 0;
+}
