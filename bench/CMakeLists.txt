@@ -79,6 +79,7 @@ target_link_libraries(rutile_scan_bench PRIVATE rutile_engine rutile_mvcc CLI11:
 add_executable(rutile_query_bench scan/query_bench.cc)
 target_link_libraries(rutile_query_bench PRIVATE rutile_cop rutile_engine CLI11::CLI11 fmt::fmt
                       rutile_options rutile_warnings)
+rutile_allocator(rutile_query_bench)
 
 # Transactions beside raw requests, for bench/transactions.
 add_executable(rutile_txn_bench txn/session.cc txn/txn_bench.cc)

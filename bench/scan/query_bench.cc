@@ -130,7 +130,9 @@ double RowsASecond(std::int64_t rows, Read read) {
 }
 
 void Measure(const Flags& flags, const std::string& directory) {
-  const auto engine = engine::OpenRocksEngine({.directory = directory}).value();
+  const auto engine =
+      engine::OpenRocksEngine({.directory = directory, .block_cache_bytes = std::size_t{2} << 30})
+          .value();
   Fill(*engine, flags.rows);
   const auto snapshot = engine->GetSnapshot();
   ReadBare(*snapshot);  // Blocks come into the cache.

@@ -88,10 +88,11 @@ struct RealSumRule : RuleParts {
 struct DecimalSumRule : RuleParts {
   using State = std::optional<Decimal>;
   void Add(State& sum, const Decimal& value) const {
-    const Decimal::Outcome next =
-        sum ? Decimal::Add(*sum, value) : Decimal::Outcome{.value = value};
-    if (next.loss == Decimal::Loss::kOverflow) Overflow("DECIMAL");
-    sum = next.value;
+    if (!sum) {
+      sum = value;
+    } else if (sum->Increase(value) == Decimal::Loss::kOverflow) {
+      Overflow("DECIMAL");
+    }
   }
   State Result(const State& sum) const { return sum; }
 };

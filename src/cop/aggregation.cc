@@ -1,4 +1,5 @@
 #include <algorithm>
+#include <array>
 #include <numeric>
 #include <string>
 #include <unordered_map>
@@ -72,6 +73,21 @@ class Aggregation final : public Operator {
     return rows.last(size);
   }
 
+  // Most queries group by one integer, and have few groups. These are found without making a key.
+  void FindGroupsOfInts(Rows rows) {
+    const Column& column = *columns_.back();
+    const std::vector<std::int64_t>& numbers = column.values<std::int64_t>();
+    const Column& kept = groups_.columns.back();
+    for (std::size_t i = 0; i < rows.size(); ++i) {
+      const std::int64_t number = numbers[rows[i]];
+      std::uint32_t& group = recent_[static_cast<std::size_t>(number) % recent_.size()];
+      const bool is_it = group < count_ && !column.is_null(rows[i]) && !kept.is_null(group) &&
+                         kept.values<std::int64_t>()[group] == number;
+      if (!is_it) group = GroupOf(rows[i]);
+      groups_of_rows_[i] = group;
+    }
+  }
+
   std::uint32_t GroupOf(std::uint32_t row) {
     const std::string& key = KeyOf(row);
     if (is_sorted_) {
@@ -93,6 +109,8 @@ class Aggregation final : public Operator {
     groups_of_rows_.resize(rows.size());
     if (keys_.empty()) {
       count_ = 1;
+    } else if (!is_sorted_ && keys_.size() == 1 && types().back().kind == Kind::kInt) {
+      FindGroupsOfInts(rows);
     } else {
       std::ranges::transform(rows, groups_of_rows_.begin(),
                              [this](std::uint32_t row) { return GroupOf(row); });
@@ -124,6 +142,7 @@ class Aggregation final : public Operator {
   Table groups_;
   std::uint32_t count_ = 0;
   std::unordered_map<std::string, std::uint32_t> by_key_;  // Looked up only.
+  std::array<std::uint32_t, 1024> recent_ = {};  // Guesses, by the lowest bits of an integer.
   std::size_t key_bytes_ = 0;
   std::string last_key_;  // Of the last group, if rows are sorted.
   Outlet outlet_;

@@ -167,6 +167,19 @@ Decimal::Outcome Decimal::Add(const Decimal& a, const Decimal& b) {
   return {.value = sum.value.Showing(shown), .loss = sum.loss};
 }
 
+Decimal::Loss Decimal::Increase(const Decimal& by) {
+  const bool is_alike =
+      scale_ == by.scale_ && shown_scale_ == by.shown_scale_ && is_negative_ == by.is_negative_;
+  if (is_alike && FitsOneLimb(by) && magnitude_[0] + by.magnitude_[0] >= magnitude_[0] &&
+      FitsOneLimb(*this) && scale_ <= kMaxScale) {
+    magnitude_[0] += by.magnitude_[0];
+    return Loss::kNone;
+  }
+  const Outcome sum = Add(*this, by);
+  *this = sum.value;
+  return sum.loss;
+}
+
 Decimal::Outcome Decimal::Multiply(const Decimal& a, const Decimal& b) {
   const int shown = std::min(a.shown_scale_ + b.shown_scale_, kMaxScale);
   const int scale = a.scale_ + b.scale_;

@@ -46,6 +46,8 @@ class Decimal {
   Decimal operator-() const;
   static Outcome Add(const Decimal& a, const Decimal& b);
   static Outcome Multiply(const Decimal& a, const Decimal& b);
+  // The same, in place, and faster for the usual: two that are small and have the same scale.
+  Loss Increase(const Decimal& by);
   // These two require that `b` is not zero. A quotient shows `more_digits` more than `a`.
   static Outcome Divide(const Decimal& a, const Decimal& b, int more_digits);
   static Decimal Remainder(const Decimal& a, const Decimal& b);

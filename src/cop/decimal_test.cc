@@ -68,6 +68,9 @@ TEST(Decimals, SmallAndLargeOnesObeyTheSameLaws) {
     SCOPED_TRACE(a.ToString() + " " + b.ToString());
     const Decimal difference = Decimal::Add(a, -b).value;
     EXPECT_EQ(Decimal::Add(difference, b).value, a);
+    Decimal twice = a;
+    EXPECT_EQ(twice.Increase(a), Decimal::Loss::kNone);
+    EXPECT_EQ(twice, Decimal::Multiply(a, Decimal(2)).value);
     EXPECT_EQ(a < b, difference.is_negative());
     EXPECT_EQ(Dec(a.ToString()).ToString(), a.ToString());
     if (b.is_zero() || a.scale() + b.scale() > 9) continue;

@@ -77,8 +77,9 @@ bool Row::OpenDatums(std::string_view bytes) {
 }
 
 std::optional<std::size_t> Row::FindId(std::int64_t id, std::size_t begin, std::size_t end) const {
-  while (begin < end) {
-    const std::size_t middle = (begin + end) / 2;
+  // Most rows have the ids 1, 2, 3 and so on: the first look is where that would put it.
+  for (std::size_t middle = std::max(begin, std::min(static_cast<std::size_t>(id) - 1, end - 1));
+       begin < end; middle = (begin + end) / 2) {
     const std::int64_t there = is_large_ ? LoadNumber<std::uint32_t>(ids_ + 4 * middle)
                                          : LoadNumber<std::uint8_t>(ids_ + middle);
     if (there == id) return middle;

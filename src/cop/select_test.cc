@@ -170,6 +170,18 @@ TEST(Operators, AggregateByHashAndInStreams) {
   }
 }
 
+TEST(Operators, TellGroupsApartWhoseNumbersEndAlike) {
+  tipb::DAGRequest plan = ScanOfRows(2);
+  tipb::Aggregation* groups = AddStep(&plan, tipb::TypeAggregation)->mutable_aggregation();
+  *groups->add_agg_func() = Node(tipb::Count, TypeOf(SqlType::kBigInt), "", {ColumnAt(0)});
+  *groups->add_group_by() = ColumnAt(1);
+  Pairs pairs;
+  for (const std::int64_t number : {0, 1 << 20, -1, 0, -1, 1 << 20, 0}) {
+    pairs.emplace_back(RowKey(std::ssize(pairs)), number < 0 ? Unhex("00") : RowOf(number, ""));
+  }
+  EXPECT_EQ(Select(plan, pairs), "3 0 2 1048576 2 NULL ");
+}
+
 TEST(Operators, GiveGroupsAwayBeforeTheyTakeTooMuch) {
   tipb::DAGRequest plan = ScanOfRows(1);
   *AddStep(&plan, tipb::TypeAggregation)->mutable_aggregation()->add_group_by() =
