@@ -719,6 +719,7 @@ void Server::Parts::Stop() {
   if (garbage_ != nullptr) garbage_->Stop();
   Drain();
   http_.reset();
+  routes_executor_.Shutdown();
   server_->Stop(kGraceTime);
   node_->Stop();
   hurry_ = true;

@@ -48,6 +48,30 @@ WordValues SplitIntoWords(const Decimal& number, const WordLayout& layout) {
   return values;
 }
 
+std::size_t BytesOf(int digits) {
+  return static_cast<std::size_t>(digits / kWord) * 4 +
+         kBytesOfDigits[static_cast<std::size_t>(digits % kWord)];
+}
+
+// Of the usual column: a word at most on each side of the point.
+std::optional<Decimal> TakeTwoWords(std::string_view* input, int whole_digits, int scale) {
+  const std::size_t fraction_bytes = BytesOf(scale), bytes = BytesOf(whole_digits) + fraction_bytes;
+  if (2 + bytes > input->size()) return std::nullopt;
+  const bool is_negative = (static_cast<unsigned char>((*input)[2]) & kNotNegative) == 0;
+  std::uint64_t words = 0;
+  for (const char byte : input->substr(2, bytes)) {
+    words = words << 8 | static_cast<unsigned char>(is_negative ? ~byte : byte);
+  }
+  words ^= std::uint64_t{kNotNegative} << 8 * (bytes - 1);
+  const std::uint64_t whole = words >> 8 * fraction_bytes;
+  const std::uint64_t fraction = words ^ whole << 8 * fraction_bytes;
+  const std::uint32_t unit = kWordPowers[static_cast<std::size_t>(scale)];
+  if (whole >= kWordPowers[static_cast<std::size_t>(whole_digits)] || fraction >= unit) return {};
+  input->remove_prefix(2 + bytes);
+  const Wide magnitude = whole * unit + fraction;
+  return Decimal(is_negative ? -magnitude : magnitude, scale);
+}
+
 }  // namespace
 
 std::optional<Decimal> TakeDecimal(std::string_view* input) {
@@ -55,6 +79,9 @@ std::optional<Decimal> TakeDecimal(std::string_view* input) {
   const int scale = static_cast<unsigned char>((*input)[1]);
   const int whole_digits = static_cast<unsigned char>((*input)[0]) - scale;
   if (whole_digits < 0 || WordsOf(whole_digits) + WordsOf(scale) > Decimal::kWords) return {};
+  if (whole_digits <= kWord && scale <= kWord && whole_digits + scale > 0) {
+    return TakeTwoWords(input, whole_digits, scale);
+  }
   const WordLayout layout(whole_digits, scale);
   const bool is_negative = (static_cast<unsigned char>((*input)[2]) & kNotNegative) == 0;
   const unsigned inverted = is_negative ? 0xff : 0;

@@ -105,6 +105,12 @@ TEST(DecimalFormats, StoredOnesComeBackAndSortAsTheirNumbers) {
     std::string_view whole = of_a, cut = whole.substr(0, whole.size() - 1);
     EXPECT_EQ(TakeDecimal(&whole)->ToString(), a.ToString());
     EXPECT_FALSE(TakeDecimal(&cut));
+    const Decimal any = AnyDecimal(random);
+    std::string narrow;
+    PutDecimal(any, 0, &narrow);
+    whole = narrow;
+    EXPECT_EQ(TakeDecimal(&whole)->ToString(), any.ToString());
+    EXPECT_EQ(whole, "");
   }
 }
 

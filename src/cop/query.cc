@@ -89,12 +89,6 @@ Query::Query(const Request& request, JobPtr job, const Source& source)
       lock_in_memory_(FirstLockIn(request.ranges, source.locks)),
       reader_(source.snapshot, ReadingOf(request, *job_, source)) {}
 
-void Query::Take(std::string_view key, std::string_view value) {
-  read_bytes_ += key.size() + value.size();
-  if (page_rows_ > 0) last_key_ = key;
-  job_->Take(key, value);
-}
-
 bool Query::IsPageFull() const {
   const std::uint64_t rows = job_->answered_rows();
   return page_rows_ > 0 && rows > 0 && (rows >= page_rows_ || job_->kept_bytes() >= kPageBytes);
@@ -102,12 +96,12 @@ bool Query::IsPageFull() const {
 
 Result<Query::Progress> Query::Step() {
   if (lock_in_memory_) return Progress{.is_done = true};
-  RUTILE_RETURN_IF_ERROR(reader_.Read(job_->wanted(), *this));
+  RUTILE_RETURN_IF_ERROR(reader_.Read(job_->wanted(), *job_));
   RUTILE_RETURN_IF_ERROR(job_->EndBatch());
   const std::size_t before =
       std::exchange(most_kept_bytes_, std::max(most_kept_bytes_, job_->kept_bytes()));
   return Progress{.is_done = reader_.is_over() || job_->wanted() == 0 || IsPageFull(),
-                  .read_bytes = std::exchange(read_bytes_, 0),
+                  .read_bytes = reader_.part_bytes(),
                   .grown_bytes = most_kept_bytes_ - before};
 }
 
@@ -118,8 +112,9 @@ Result<Answer> Query::Finish() {
   if (reader_.lock() && wants_more) return Answer{.lock = reader_.lock()};
   Answer answer;
   if (wants_more && !reader_.is_over()) {
-    answer.page = job_->is_descending() ? KeyRange{.lower = last_key_, .upper = span_.upper}
-                                        : KeyRange{.lower = span_.lower, .upper = last_key_ + '\0'};
+    answer.page = job_->is_descending()
+                      ? KeyRange{.lower = reader_.last_key(), .upper = span_.upper}
+                      : KeyRange{.lower = span_.lower, .upper = reader_.last_key() + '\0'};
   }
   RUTILE_ASSIGN_OR_RETURN(answer.data, job_->Finish());
   return answer;

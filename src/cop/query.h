@@ -46,7 +46,7 @@ struct Source {
 
 // A request from its bytes to its answer, in steps of about a millisecond;
 // docs/design/coprocessor.md. It changes nothing and starts nothing. One thread at a time.
-class Query : private mvcc::PairTaker {
+class Query {
  public:
   struct Progress {
     bool is_done = false;
@@ -65,7 +65,6 @@ class Query : private mvcc::PairTaker {
  private:
   Query(const Request& request, JobPtr job, const Source& source);
 
-  void Take(std::string_view key, std::string_view value) override;
   bool IsPageFull() const;
 
   const JobPtr job_;
@@ -73,8 +72,6 @@ class Query : private mvcc::PairTaker {
   const KeyRange span_;  // From the first range to the last.
   std::optional<mvcc::KeyIsLocked> lock_in_memory_;
   mvcc::RangesReader reader_;
-  std::string last_key_;  // Where there are pages.
-  std::size_t read_bytes_ = 0;
   std::size_t most_kept_bytes_ = 0;
 };
 

@@ -8,7 +8,6 @@
 namespace rutile::mvcc {
 namespace {
 
-// Of long values in one part.
 constexpr std::size_t kPartBytes = std::size_t{1} << 20;
 
 }  // namespace
@@ -22,13 +21,19 @@ const RangesReader::Range& RangesReader::range() const {
 }
 
 Status RangesReader::Read(std::size_t most, PairTaker& taker) {
-  value_bytes_ = 0;
-  while (most > 0 && !is_over() && value_bytes_ < kPartBytes) {
+  part_bytes_ = 0;
+  while (most > 0 && !is_over() && part_bytes_ < kPartBytes) {
     RUTILE_ASSIGN_OR_RETURN(const std::size_t used,
                             range().is_point ? ReadPoint(taker) : Scan(most, taker));
     most -= used;
   }
   return {};
+}
+
+void RangesReader::Show(const std::string& key, const std::string& value, PairTaker& taker) {
+  part_bytes_ += key.size() + value.size();
+  last_key_ = key;
+  taker.Take(key, value);
 }
 
 Result<std::size_t> RangesReader::ReadPoint(PairTaker& taker) {
@@ -38,8 +43,7 @@ Result<std::size_t> RangesReader::ReadPoint(PairTaker& taker) {
   if (auto* locked = std::get_if<KeyIsLocked>(&answer)) {
     lock_ = std::move(*locked);
   } else if (const auto& found = std::get<std::optional<Found>>(answer)) {
-    value_bytes_ += found->value.size();
-    taker.Take(key, found->value);
+    Show(key, found->value, taker);
   }
   return std::size_t{1};
 }
@@ -57,8 +61,10 @@ Result<std::size_t> RangesReader::Scan(std::size_t most, PairTaker& taker) {
       scanner_ = std::make_unique<ForwardScanner>(snapshot_, std::move(options));
     }
   }
-  const std::size_t plain = scanner_->ShowPlainPairs(most, taker);
-  if (plain == most) return plain;
+  const Scanner::Shown plain = scanner_->ShowPlainPairs(most, taker);
+  part_bytes_ += plain.bytes;
+  if (plain.pairs > 0) last_key_ = plain.last_key;
+  if (plain.pairs == most) return most;
   scanner_->Allow(1);
   RUTILE_ASSIGN_OR_RETURN(std::optional<Scanner::Item> item, scanner_->Next());
   if (!item) {
@@ -70,10 +76,9 @@ Result<std::size_t> RangesReader::Scan(std::size_t most, PairTaker& taker) {
     lock_ = std::move(*locked);
   } else {
     const auto& pair = std::get<Scanner::Pair>(*item);
-    value_bytes_ += pair.value.size();
-    taker.Take(pair.key, pair.value);
+    Show(pair.key, pair.value, taker);
   }
-  return plain + 1;
+  return plain.pairs + 1;
 }
 
 }  // namespace rutile::mvcc

@@ -36,12 +36,17 @@ class RangesReader {
   // Shows up to `most` further pairs. Work and bytes are bounded too, so there may be none though
   // more are to come. After an error it must not be called again.
   Status Read(std::size_t most, PairTaker& taker);
+  // Of the pairs that the last Read() has shown.
+  std::size_t part_bytes() const { return part_bytes_; }
+  // Of the last pair that was shown at all.
+  const std::string& last_key() const { return last_key_; }
   // All is read, or a lock is in the way.
   bool is_over() const { return lock_ || finished_ranges_ == options_.ranges.size(); }
   const std::optional<KeyIsLocked>& lock() const { return lock_; }
 
  private:
   const Range& range() const;
+  void Show(const std::string& key, const std::string& value, PairTaker& taker);
   // These return how much of `most` they have used.
   Result<std::size_t> ReadPoint(PairTaker& taker);
   Result<std::size_t> Scan(std::size_t most, PairTaker& taker);
@@ -49,7 +54,8 @@ class RangesReader {
   const engine::Snapshot& snapshot_;
   const Options options_;
   std::size_t finished_ranges_ = 0;
-  std::size_t value_bytes_ = 0;  // In this part, but for the short ones of plain pairs.
+  std::size_t part_bytes_ = 0;
+  std::string last_key_;
   Reader points_;
   std::unique_ptr<Scanner> scanner_;  // Of the range that is being read.
   std::optional<KeyIsLocked> lock_;

@@ -97,6 +97,7 @@ TEST(RangesReaders, ShowWhatReadingEachKeyShows) {
       const std::size_t before = shown.all.size(), most = 1 + random.Below(9);
       ASSERT_TRUE(reader.Read(most, shown).ok());
       ASSERT_LE(shown.all.size() - before, most);
+      ASSERT_TRUE(shown.all.empty() || shown.all.back().starts_with(reader.last_key() + "="));
     }
     if (reader.lock()) shown.Take(reader.lock()->key, "a lock");
     ASSERT_EQ(shown.all, ReadOneByOne(*snapshot, options)) << "seed " << seed;

@@ -152,8 +152,11 @@ std::optional<std::string_view> ShortValueOf(std::string_view write) {
   if (!write.starts_with(static_cast<char>(Write::Kind::kPut))) return std::nullopt;
   std::size_t at = 1;
   while (at < write.size() && (write[at] & 0x80) != 0) ++at;  // Over the start timestamp.
-  if (at + 1 >= write.size() || write[at + 1] != kShortValue) return std::nullopt;
-  codec::Reader reader(write.substr(at + 2));
+  if (at + 2 >= write.size() || write[at + 1] != kShortValue) return std::nullopt;
+  const std::string_view rest = write.substr(at + 2);
+  if (rest.size() <= 0x80 && rest.front() == static_cast<char>(rest.size() - 1))
+    return rest.substr(1);
+  codec::Reader reader(rest);
   const std::string_view value = reader.Bytes();
   if (!reader.Done()) return std::nullopt;
   return value;

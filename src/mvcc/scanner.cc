@@ -70,11 +70,11 @@ Result<std::optional<Scanner::Item>> Scanner::Next() {
   }
 }
 
-std::size_t Scanner::ShowPlainPairs(std::size_t most, PairTaker& taker) {
-  if (direction_ != Direction::kForward || (!locks_->Valid() && !locks_->status().ok())) return 0;
+Scanner::Shown Scanner::ShowPlainPairs(std::size_t most, PairTaker& taker) {
+  if (direction_ != Direction::kForward || (!locks_->Valid() && !locks_->status().ok())) return {};
   const std::optional<std::string_view> locked =
       locks_->Valid() ? std::optional(locks_->key()) : std::nullopt;
-  std::size_t shown = 0;
+  Shown shown;
   lock_key_.clear();
   while (writes_->Valid()) {
     const std::optional<VersionKeyParts> parts = SplitVersionKey(writes_->key());
@@ -83,16 +83,18 @@ std::size_t Scanner::ShowPlainPairs(std::size_t most, PairTaker& taker) {
       SkipVersions(lock_key_);
       continue;
     }
-    if (shown == most || parts->timestamp > options_.view.at) break;
+    if (shown.pairs == most || parts->timestamp > options_.view.at) break;
     if (locked && *locked <= parts->lock_key) break;
     const std::optional<std::string_view> value = ShortValueOf(writes_->value());
     std::string_view encoded = codec::UserKey(parts->lock_key);
     if (!value || !codec::TakeMemcomparable(&encoded, &user_key_) || !encoded.empty()) break;
     taker.Take(user_key_, options_.key_only ? std::string_view() : *value);
-    ++shown;
+    ++shown.pairs;
+    shown.bytes += user_key_.size() + value->size();
     lock_key_ = parts->lock_key;
     writes_->Next();
   }
+  shown.last_key = user_key_;
   return shown;
 }
 

@@ -55,8 +55,13 @@ class Scanner {
   Result<std::optional<Item>> Next();
   // A faster way over the usual keys of a scan upwards, which have no lock and whose newest record
   // is a put in view with a short value. Stops before any other key, which is left to Next(), and
-  // after `most`. Returns how many it has shown. They do not count for Allow(), or as samples.
-  std::size_t ShowPlainPairs(std::size_t most, PairTaker& taker);
+  // after `most`. They do not count for Allow(), or as samples.
+  struct Shown {
+    std::size_t pairs = 0;
+    std::size_t bytes = 0;
+    std::string_view last_key = {};  // Valid until the next call.
+  };
+  Shown ShowPlainPairs(std::size_t most, PairTaker& taker);
   // Next() looks at so many keys from now on, and then returns nothing though there may be more:
   // has_paused() tells. It goes on from there when more are allowed. Without this: any number.
   void Allow(std::size_t keys) {

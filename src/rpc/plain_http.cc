@@ -32,8 +32,12 @@ Number LeadingNumber(std::string_view text) {
 
 // The size of a request with its body; nothing while its head is not whole.
 std::optional<std::size_t> RequestSize(std::string_view request) {
-  const std::size_t end = request.find(kEndOfHead);
-  if (end == std::string_view::npos) return std::nullopt;
+  // It is searched anew whenever more has come.
+  constexpr std::size_t kLongestHead = std::size_t{16} << 10;
+  const std::size_t end = request.substr(0, kLongestHead).find(kEndOfHead);
+  if (end == std::string_view::npos) {
+    return request.size() < kLongestHead ? std::nullopt : std::optional(SIZE_MAX);
+  }
   std::string head(request.substr(0, end));
   std::ranges::transform(head, head.begin(), [](unsigned char c) { return std::tolower(c); });
   constexpr std::string_view kLength = "\r\ncontent-length:";
@@ -131,7 +135,7 @@ void PlainHttp::Answer(std::string request, Credentials credentials,
 
 bool PlainHttp::CanBeAnswered(std::string_view request) {
   const std::optional<std::size_t> size = RequestSize(request);
-  return size.value_or(request.size()) > kMaxRequestBytes || (size && *size <= request.size());
+  return size && (*size > kMaxRequestBytes || *size <= request.size());
 }
 
 std::string PlainHttp::Compose(std::string_view method, std::string_view target,

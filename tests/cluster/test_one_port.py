@@ -47,6 +47,7 @@ class OnePort(TlsTest):
         node = self.serving()
         self.assertIn(b' 400 ', exchange(node.port, b'GEnerous nonsense\r\n\r\n'))
         self.assertIn(b' 413 ', exchange(node.port, b'POST / HTTP/1.1\r\nContent-Length: 2000000\r\n\r\n'))
+        self.assertIn(b' 413 ', exchange(node.port, b'GET /'.ljust(16 << 10, b'x')))
         self.assert_ok(run('put', 'k', 'v', at=node.address))
 
     @unittest.skipUnless(shutil.which('curl'), 'there is no curl')
