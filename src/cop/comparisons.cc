@@ -23,7 +23,8 @@ struct Relation {
   template <class T>
   static std::optional<Int> Holds(const Function& call, const T& a, const T& b) {
     const std::partial_ordering order = Order(call, a, b);
-    return Truth(std::is_lt(order) ? kLess : std::is_gt(order) ? kGreater : kEqual);
+    return Truth((kLess && std::is_lt(order)) || (kEqual && std::is_eq(order)) ||
+                 (kGreater && std::is_gt(order)));
   }
   template <class T>
   using Of = Binary<&Holds<T>>;

@@ -193,7 +193,7 @@ std::optional<ParsedCivil> ParseCivil(std::string_view text, int digits, const T
   for (std::size_t i = 0; i < std::min(parts.fields.size(), kAllFields); ++i) {
     values[i] = FieldValue(parts.fields[i]);
   }
-  const bool is_zero = values == decltype(values)() && parts.fraction.empty();
+  const bool is_zero = std::ranges::max(values) == 0 && parts.fraction.empty();
   if (parts.fields[0].size() <= 2 && (is_run || !is_zero)) values[0] = WithCentury(values[0]);
   std::optional<Civil> civil = IfValid(Civil{.year = values[0],
                                              .month = values[1],

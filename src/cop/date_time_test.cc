@@ -50,7 +50,8 @@ TEST(Dates, HaveTheBitsOfRowsAndChunks) {
   EXPECT_EQ(DateTime::Unpack(time.Pack(), SqlType::kDate, 0).ToString(), "2010-10-10");
   EXPECT_EQ(DateTime::Unpack(time.Pack(), SqlType::kTimestamp, 2).ToNumber().ToString(),
             "20101010101111.00");
-  EXPECT_EQ(DurationToString(-Seconds(838 * 3600) - Milliseconds(500), 1), "-838:00:00.5");
+  EXPECT_EQ(DurationToString(-Seconds(std::int64_t{838} * 3600) - Milliseconds(500), 1),
+            "-838:00:00.5");
 }
 
 TEST(TimeZones, FollowDaylightSavingTime) {

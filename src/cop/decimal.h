@@ -35,7 +35,9 @@ class Decimal {
   // All digits nines.
   static Decimal Greatest(int digits, int scale);
 
-  bool is_zero() const { return magnitude_ == Limbs(); }
+  bool is_zero() const {
+    return (magnitude_[0] | magnitude_[1] | magnitude_[2] | magnitude_[3] | magnitude_[4]) == 0;
+  }
   bool is_negative() const { return is_negative_; }
   const Limbs& magnitude() const { return magnitude_; }
   int scale() const { return scale_; }

@@ -9,10 +9,7 @@
 #include "base/status.h"
 #include "env/env.h"
 #include "mvcc/scanner.h"
-
-namespace google::protobuf {
-class MessageLite;
-}
+#include "proto/tipb.pb.h"
 
 namespace rutile::cop {
 

@@ -52,7 +52,8 @@ class Test final : public Function {
     const Column& in = arguments()[0]->Evaluate(batch, rows);
     const std::vector<T>& values = in.values<T>();
     for (const std::uint32_t row : rows) {
-      Says says = in.is_null(row) ? kOfNull : kOfOthers;
+      Says says = kOfNull;
+      if (!in.is_null(row)) says = kOfOthers;
       if (kOfZero != kOfOthers && !in.is_null(row) && values[row] == T()) says = kOfZero;
       result.Set(row,
                  says == Says::kNull ? std::nullopt : std::optional(Truth(says == Says::kYes)));

@@ -1,4 +1,4 @@
-"""Servers of TiDB's on this machine, for the tests beside this file and for bench/tidb."""
+"""Servers of TiDB's on this machine, for the tests beside this file and for bench/sql."""
 from __future__ import annotations
 
 import functools
