@@ -18,6 +18,7 @@ from tidb import harness
 
 BANK_SECONDS = int(os.environ.get('RUTILE_BANK_SECONDS', '600'))
 LOAD_SECONDS = 40
+UNKNOWN_ERROR = 1105
 
 
 class Faults(SqlTest):
@@ -100,7 +101,8 @@ class Faults(SqlTest):
                                   'commit'):
                     sessions[0](statement)
             except pymysql.MySQLError as error:
-                self.counts[f'transfers that failed with {error.args[0]}'] += 1
+                words = re.sub('[0-9]+', 'N', error.args[1])[:100] if error.args[0] == UNKNOWN_ERROR else ''
+                self.counts[f'transfers that failed with {error.args[0]} {words}'.strip()] += 1
                 # TiDB ends the session where it does not know whether the commit took effect.
                 sessions[0] = self.server.session()
                 return
@@ -134,12 +136,16 @@ class Faults(SqlTest):
 
     def test_sysbench(self):
         def sysbench(*arguments):
-            return subprocess.check_output(
-                ['sysbench', 'oltp_read_write', '--mysql-host=127.0.0.1', f'--mysql-port={self.server.port}', '--mysql-user=root',
-                 '--mysql-db=test', '--table-size=50000', '--auto-inc=off', '--threads=4', *arguments], text=True)
+            done = subprocess.run(
+                ['sysbench', 'oltp_read_write', '--mysql-host=127.0.0.1', f'--mysql-port={self.server.port}',
+                 '--mysql-user=root', '--mysql-db=test', '--table-size=50000', '--auto-inc=off', '--threads=4',
+                 *arguments], text=True, capture_output=True)
+            self.assertEqual(done.returncode, 0, done.stdout[-1500:] + done.stderr)
+            return done.stdout
         sysbench('prepare')
         with self.beside(self.faults('sbtest1', 50_000)):
-            report = sysbench(f'--time={LOAD_SECONDS}', 'run')
+            # Beside its usual conflicts: TiDB ends the session where it does not know the outcome of a commit.
+            report = sysbench(f'--time={LOAD_SECONDS}', '--mysql-ignore-errors=1213,1020,1205,2013', 'run')
         self.counts['transactions'] = int(re.search(r'transactions: +(\d+)', report)[1])
         self.assertGreater(self.counts['transactions'], 0)
         self.assertEqual(self.sql.value('select count(*) from sbtest1'), '50000')
