@@ -187,8 +187,9 @@ Status StartTidb(const std::string& program, const std::vector<Node>& nodes, con
   *process = {.name = "tidb", .port = tidb.port, .pid = Spawn(program, arguments, tidb.log_path())};
   const timespec pause{.tv_sec = 0, .tv_nsec = 100'000'000};
   while (!tidb.IsReady()) {
-    if (::sigtimedwait(&signals, nullptr, &pause) > 0)
+    if (::sigtimedwait(&signals, nullptr, &pause) > 0) {
       return Status(Code::kUnavailable, "interrupted");
+    }
     if (process->pid > 0 && ::waitpid(process->pid, nullptr, WNOHANG) != process->pid) continue;
     process->pid = -1;
     return Status(Code::kUnavailable, "TiDB has ended; " + tidb.log_path() + " says why");
@@ -299,8 +300,9 @@ int RunPlayground(const PlaygroundFlags& flags) {
   }
   Status ready = WaitReady(nodes, has_keyspaces);
   std::vector<Node> above(1);  // TiDB, which needs the cluster until it has stopped.
-  if (ready.ok() && !flags.tidb.empty())
+  if (ready.ok() && !flags.tidb.empty()) {
     ready = StartTidb(flags.tidb, nodes, dir, signals, &above[0]);
+  }
   if (ready.ok()) {
     PrintWhere(nodes, dir, ephemeral, has_keyspaces ? " --keyspace DEFAULT" : "", above[0]);
     // It goes on without what ends by itself.

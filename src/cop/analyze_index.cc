@@ -40,13 +40,15 @@ class IndexHistogram final : public Job {
   }
 
   Result<std::string> Finish() override {
-    if (is_damaged_)
+    if (is_damaged_) {
       return Status(Code::kCorruption, "a key does not have the columns of its index");
+    }
     EndRun();
     tipb::AnalyzeIndexResp response;
     response.mutable_hist()->set_ndv(different_);
-    for (tipb::Bucket& bucket : buckets_)
+    for (tipb::Bucket& bucket : buckets_) {
       *response.mutable_hist()->add_buckets() = std::move(bucket);
+    }
     response.mutable_cms();
     for (const auto& [count, value] : frequent_) {
       tipb::CMSketchTopN* out = response.mutable_cms()->add_top_n();

@@ -23,8 +23,9 @@ class RowSampling final : public Job {
     const std::size_t count = scan_->types().size();
     datums_.resize(count);
     keys_.resize(count);
-    for (std::size_t i = 0; i < count; ++i)
+    for (std::size_t i = 0; i < count; ++i) {
       tallies_.push_back({.columns = {i}, .sketch = FmSketch(request.sketch_size())});
+    }
     for (const tipb::AnalyzeColumnGroup& group : request.column_groups()) {
       std::vector<std::size_t> columns(group.column_offsets().begin(),
                                        group.column_offsets().end());

@@ -50,8 +50,9 @@ TEST(Statistics, OfRowsCountAllAndSampleSome) {
 TEST(Statistics, OfAnIndexAreAHistogramAndItsMostFrequentValues) {
   Pairs pairs;
   const auto datum = [](int value) { return "\3" + SortedInt(value); };
-  for (int i = 0; i < 1000; ++i)
+  for (int i = 0; i < 1000; ++i) {
     pairs.emplace_back(std::string(19, 't') + datum(std::max(i, 299)) + datum(i), "0");
+  }
   tipb::AnalyzeReq request;
   request.mutable_idx_req()->set_num_columns(1);
   request.mutable_idx_req()->set_bucket_size(8);
@@ -63,8 +64,9 @@ TEST(Statistics, OfAnIndexAreAHistogramAndItsMostFrequentValues) {
   EXPECT_EQ(found.hist().ndv(), 701);
   ASSERT_THAT(found.hist().buckets_size(), ::testing::AllOf(::testing::Gt(3), ::testing::Le(8)));
   EXPECT_EQ(found.hist().buckets(0).lower_bound(), datum(299));
-  for (const tipb::Bucket& bucket : found.hist().buckets())
+  for (const tipb::Bucket& bucket : found.hist().buckets()) {
     EXPECT_EQ(bucket.count() - 1, IntOfDatum(bucket.upper_bound()));
+  }
   EXPECT_EQ(found.cms().top_n(0).count(), 300U);
 }
 

@@ -67,8 +67,9 @@ struct ChunkWriter {
     PutWords([&](std::size_t row) { return static_cast<float>(values[row]); });
   }
   void operator()(const std::vector<Decimal>& values) const {
-    for (const std::uint32_t row : rows)
+    for (const std::uint32_t row : rows) {
       PutChunkDecimal(column.is_null(row) ? Decimal() : values[row], out);
+    }
   }
   void operator()(const std::vector<Text>& values) const {
     PutSized([&](std::size_t row) { out->append(values[row]); });
@@ -86,8 +87,9 @@ struct ChunkWriter {
 void PutDatumRows(const Batch& batch, std::span<const OutputColumn> output, const TimeZone& zone,
                   std::string* out) {
   for (const std::uint32_t row : batch.rows) {
-    for (const OutputColumn& one : output)
+    for (const OutputColumn& one : output) {
       PutDatum(*batch.columns[one.place], row, one.type, zone, out);
+    }
   }
 }
 

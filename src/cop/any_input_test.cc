@@ -84,8 +84,9 @@ class AnyInput : public ::testing::Test {
       const std::size_t count = 1 + random_.Below(3);
       if (signature.result != kind || !signature.argument(0, count)) continue;
       tipb::Expr call = Apply(id, {}, AnyType(kind));
-      for (std::size_t i = 0; i < count; ++i)
+      for (std::size_t i = 0; i < count; ++i) {
         *call.add_children() = AnyExpression(*signature.argument(i, count), depth - 1);
+      }
       return call;
     }
   }

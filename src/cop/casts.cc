@@ -78,8 +78,9 @@ std::optional<Int> RealToInt(const Function& call, const double& real) {
       static_cast<Wide>(std::clamp(std::nearbyint(std::isnan(real) ? 0 : real), -1e30, 1e30));
   const Wide nearest = Clamped(call, whole);
   // The greatest integer is no real: the one beyond it stands for it.
-  if (nearest == whole || (whole == nearest + 1 && nearest == INT64_MAX))
+  if (nearest == whole || (whole == nearest + 1 && nearest == INT64_MAX)) {
     return static_cast<Int>(nearest);
+  }
   call.context().NoteLoss(SqlError::OutOfRange("BIGINT", PlainDigits(real)));
   if (whole > 0 || (call.type().is_unsigned && call.context().session().is_insert())) {
     return static_cast<Int>(nearest);
@@ -102,8 +103,9 @@ std::optional<Int> TextToInt(const Function& call, const Text& given) {
   if (is_negative && DropsSign(call)) return 0;
   const std::size_t begin = is_negative || text.starts_with('+') ? 1 : 0;
   const std::size_t end = std::min(text.find_first_not_of("0123456789", begin), text.size());
-  if (end == begin || end < text.size())
+  if (end == begin || end < text.size()) {
     call.context().NoteLoss(SqlError::Truncated("INTEGER", text));
+  }
   Wide value = 0;
   for (const char digit : text.substr(begin, end - begin)) {
     value = std::min(value * 10 + (digit - '0'), Wide{UINT64_MAX} + 1);
@@ -158,8 +160,9 @@ double ParseReal(std::string_view text, Context& context) {
   double real = 0;
   std::from_chars_result read{.ptr = body.data(), .ec = std::errc::invalid_argument};
   // The library would also take "inf", "nan" and a second sign.
-  if (body.find_first_of("0123456789.") == 0)
+  if (body.find_first_of("0123456789.") == 0) {
     read = std::from_chars(body.begin(), body.end(), real);
+  }
   const std::string_view rest(read.ptr, body.end());
   if (read.ec == std::errc::invalid_argument ||
       !(rest.empty() || rest == "e" || rest == "E" || rest.front() == '\0')) {
@@ -227,10 +230,12 @@ std::optional<Decimal> RealToDecimal(const Function& call, const double& real) {
 std::optional<Decimal> TextToDecimal(const Function& call, const Text& given) {
   const std::string_view text = WithoutBlanks(given);
   const Decimal::Outcome parsed = Decimal::Parse(text);
-  if (parsed.loss == Decimal::Loss::kOverflow)
+  if (parsed.loss == Decimal::Loss::kOverflow) {
     call.context().NoteLoss(SqlError::OutOfRange("DECIMAL", text));
-  if (parsed.loss == Decimal::Loss::kTruncated)
+  }
+  if (parsed.loss == Decimal::Loss::kTruncated) {
     call.context().NoteLoss(SqlError::Truncated("DECIMAL", text));
+  }
   return DecimalToDecimal(call, parsed.value);
 }
 
@@ -305,8 +310,9 @@ bool FitsType(const Function& call, const Civil& civil) {
 template <class Shown>
 std::optional<DateTime> TimeOf(const Function& call, const std::optional<Civil>& civil,
                                const Shown& shown) {
-  if (!civil || !FitsType(call, *civil))
+  if (!civil || !FitsType(call, *civil)) {
     return call.context().NoteLoss(SqlError::WrongTime(shown()));
+  }
   return DateTime(*civil, call.type().sql, call.type().scale);
 }
 

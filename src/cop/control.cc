@@ -79,8 +79,9 @@ class Coalesce final : public IfNull<T> {
     if constexpr (std::is_same_v<T, DateTime>) {
       for (const std::uint32_t row : rows) {
         const DateTime time = result.values<T>()[row];
-        if (!result.is_null(row))
+        if (!result.is_null(row)) {
           result.Set(row, DateTime(time.civil(), time.type(), this->type().scale));
+        }
       }
     }
   }

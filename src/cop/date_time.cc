@@ -49,8 +49,9 @@ Civil ClockOf(Duration duration) {
 }  // namespace
 
 bool Civil::IsValid() const {
-  if (year > 9999 || month > 12 || day > 31 || hour > 23 || minute > 59 || second > 59)
+  if (year > 9999 || month > 12 || day > 31 || hour > 23 || minute > 59 || second > 59) {
     return false;
+  }
   return month == 0 || day == 0 || cctz::civil_day(year, month, day).day() == day;
 }
 

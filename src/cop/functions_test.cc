@@ -127,8 +127,9 @@ TEST(Pushdown, ListsWhatIsNotServedAndNothingElse) {
                             "cast.caststringasduration", "not.unarynotjson"}) {
     EXPECT_THAT(listed, Contains(entry));
   }
-  for (const char* entry : {"eq", "cast", "like", "eq.eqstring", "min"})
+  for (const char* entry : {"eq", "cast", "like", "eq.eqstring", "min"}) {
     EXPECT_THAT(listed, Not(Contains(entry)));
+  }
   EXPECT_THAT(UnservedPushdowns(true),
               ::testing::IsSupersetOf({"eq.eqstring", "in.instring", "like.likesig", "min"}));
 }

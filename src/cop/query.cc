@@ -76,8 +76,9 @@ Status Query::CheckType(std::int64_t type) {
 
 Result<std::unique_ptr<Query>> Query::Prepare(const Request& request, const Source& source) {
   RUTILE_RETURN_IF_ERROR(CheckType(request.type));
-  if (request.ranges.empty())
+  if (request.ranges.empty()) {
     return Status(Code::kInvalidArgument, "a request needs a range of keys");
+  }
   RUTILE_ASSIGN_OR_RETURN(JobPtr job, MakeJob(request, source));
   return std::unique_ptr<Query>(new Query(request, std::move(job), source));
 }

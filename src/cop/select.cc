@@ -198,8 +198,9 @@ void SelectJob::Pass(std::size_t from, const Batch& batch) {
 }
 
 void SelectJob::PassAllOf(std::size_t executor) {
-  while (const Batch* batch = operators_[executor - 1]->Pull(most_batch_rows_))
+  while (const Batch* batch = operators_[executor - 1]->Pull(most_batch_rows_)) {
     Pass(executor, *batch);
+  }
   Charge(executor);
 }
 

@@ -20,8 +20,9 @@ std::string IndexKey(const std::string& datums) {
 // The handles from 0 on, with the number `handle % 3` and a text of `handle / 1000`.
 Pairs ManyRows(std::int64_t count) {
   Pairs pairs;
-  for (std::int64_t i = 0; i < count; ++i)
+  for (std::int64_t i = 0; i < count; ++i) {
     pairs.emplace_back(RowKey(i), RowOf(i % 3, std::to_string(i / 1000)));
+  }
   return pairs;
 }
 

@@ -26,8 +26,9 @@ class TopN final : public Operator {
 
   void Push(const Batch& batch) override {
     std::vector<const Column*> columns = batch.columns;
-    for (const SortKey& key : keys_)
+    for (const SortKey& key : keys_) {
       columns.push_back(&key.expression->Evaluate(batch, batch.rows));
+    }
     const auto column_of = [&](std::size_t place) -> const Column& { return *columns[place]; };
     for (const std::uint32_t row : batch.rows) {
       if (last_ && !ComesBefore(column_of, row, *last_)) continue;
@@ -82,8 +83,9 @@ class TopN final : public Operator {
     const std::vector<std::uint32_t> order = FirstInOrder();
     Table best(kept_types_);
     for (std::size_t i = 0; i < best.columns.size(); ++i) {
-      for (const std::uint32_t row : order)
+      for (const std::uint32_t row : order) {
         best.columns[i].Append(kept_.columns[i], row, &best.texts);
+      }
     }
     kept_ = std::move(best);
     rows_ = order.size();

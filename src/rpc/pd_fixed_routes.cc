@@ -8,6 +8,7 @@
 #include <string>
 
 #include "node/node.h"
+#include "rpc/pd_json.h"
 
 namespace rutile::rpc {
 namespace {
@@ -28,7 +29,7 @@ httplib::Server::Handler Always(nlohmann::json json) {
 httplib::Server::Handler IfWithoutEffect(std::function<bool(const nlohmann::json&)> is_without) {
   return [is_without = std::move(is_without)](const httplib::Request& request,
                                               httplib::Response& response) {
-    if (is_without(nlohmann::json::parse(request.body, nullptr, false))) {
+    if (is_without(IsShallowJson(request.body) ? nlohmann::json::parse(request.body) : nullptr)) {
       return AnswerJson("There is nothing to change.", response);
     }
     response.status = 400;

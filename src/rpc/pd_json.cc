@@ -229,6 +229,20 @@ std::string PdEvictedStores(const std::vector<StoreStatus>& stores) {
   return Json{{"store-id-ranges", std::move(ranges)}}.dump();
 }
 
-std::string PdText(std::string_view text) { return Json(text).dump(); }
+std::string PdText(std::string_view text) {
+  // It may quote a request, which need not be UTF-8.
+  return Json(text).dump(-1, ' ', false, Json::error_handler_t::replace);
+}
+
+bool IsShallowJson(std::string_view text) {
+  constexpr int kDeepest = 32;
+  int deepest = 0;
+  const auto look = [&deepest](int depth, nlohmann::json::parse_event_t, const nlohmann::json&) {
+    deepest = std::max(deepest, depth);
+    return true;
+  };
+  return !nlohmann::json::parse(text, look, /*allow_exceptions=*/false).is_discarded() &&
+         deepest <= kDeepest;
+}
 
 }  // namespace rutile::rpc

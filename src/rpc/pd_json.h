@@ -38,4 +38,7 @@ std::string PdEvictedStores(const std::vector<placement::StoreStatus>& stores);
 // A text, as most answers to changes are.
 std::string PdText(std::string_view text);
 
+// Whether it is JSON that can be worked with: copying a value takes a frame of the stack a level.
+bool IsShallowJson(std::string_view text);
+
 }  // namespace rutile::rpc

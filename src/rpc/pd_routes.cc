@@ -252,7 +252,8 @@ class PdRoutes {
                  Answer(PdEvictedStores(placement_.Stores()), response);
                }));
     server.Post("/pd/api/v1/schedulers", Change([this](const Request& request, Response* response) {
-                  const auto body = nlohmann::json::parse(request.body, nullptr, false);
+                  const nlohmann::json body =
+                      IsShallowJson(request.body) ? nlohmann::json::parse(request.body) : nullptr;
                   const bool is_known = body.is_object() && body.contains("store_id") &&
                                         body["store_id"].is_number_unsigned() &&
                                         body.value("name", nlohmann::json()) == kEvictLeader;

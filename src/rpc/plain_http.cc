@@ -100,6 +100,9 @@ class PlainHttp::Router final : public httplib::Server {
     Exchange exchange(request);
     bool is_closed = false;
     process_request(exchange, /*close_connection=*/true, is_closed, [&](httplib::Request& parsed) {
+      // Each would let a short request take any amount of memory.
+      parsed.ranges.clear();
+      parsed.headers.erase("Content-Encoding");
       const std::string shown = parsed.get_header_value("Authorization");
       if (shown.starts_with(kBearer)) credentials.token = shown.substr(kBearer.size());
       // The routes tell what this call and its like tell.

@@ -267,8 +267,9 @@ class ServerStream final : public H2Stream {
                                            credentials_.token, *http_body_),
                         [weak = weak_from_this()](const std::string& answer) {
                           const auto [status, body] = PlainHttp::TakeApart(answer);
-                          if (const auto stream = weak.lock())
+                          if (const auto stream = weak.lock()) {
                             stream->AnswerAsHttp(status, std::string(body));
+                          }
                         });
   }
 

@@ -48,6 +48,14 @@ class OnePort(TlsTest):
         self.assertIn(b' 400 ', exchange(node.port, b'GEnerous nonsense\r\n\r\n'))
         self.assertIn(b' 413 ', exchange(node.port, b'POST / HTTP/1.1\r\nContent-Length: 2000000\r\n\r\n'))
         self.assertIn(b' 413 ', exchange(node.port, b'GET /'.ljust(16 << 10, b'x')))
+        self.assertIn(b' 404 ', exchange(node.port, b'GET /%ff HTTP/1.1\r\n\r\n'))
+        self.assertIn(b' 400 ', exchange(node.port, b'GET /pd/api/v1/stores?state=%ff HTTP/1.1\r\n\r\n'))
+        self.assertIn(b' 200 ', exchange(node.port, b'GET /pd/api/v1/status HTTP/1.1\r\nRange: bytes=0-,0-\r\n\r\n'))
+        deep = b'[' * 400_000 + b']' * 400_000
+        for route, body in ((b'config/placement-rule', b'[{"rules":%s}]' % deep),
+                            (b'schedulers', b'{"store_id":1,"name":%s}' % deep)):
+            head = b'POST /pd/api/v1/%s HTTP/1.1\r\nContent-Length: %d\r\n\r\n' % (route, len(body))
+            self.assertIn(b' 400 ', exchange(node.port, head, body))
         self.assert_ok(run('put', 'k', 'v', at=node.address))
 
     @unittest.skipUnless(shutil.which('curl'), 'there is no curl')
