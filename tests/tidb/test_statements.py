@@ -155,6 +155,23 @@ class Statements(SqlTest):
         self.assertEqual(session.value('select count(*) from past'), '32')
 
 
+class Restored(SqlTest):
+    def test_a_backup_of_the_cluster_has_tables_and_indexes(self):
+        self.sql('create table t (id int primary key, a int, b text)')
+        self.sql("insert into t values (1, 10, repeat('x', 1000)), (2, 20, 'y')")
+        self.sql('alter table t add index (a)')
+        made = harness.run('backup', 'create', f'{self.scratch}/backups', at=self.endpoints)
+        self.assertEqual(made.returncode, 0, made.stderr)
+        node = harness.Node(f'{self.scratch}/new').start().await_listening()
+        self.addCleanup(node.kill)
+        restored = harness.run('backup', 'restore', f'{self.scratch}/backups', at=node.address)
+        self.assertEqual(restored.returncode, 0, restored.stderr)
+        sql = self.session(self.start_tidb('new-tidb', node.address))
+        sql('admin check table t')
+        sql('alter table t add c int')
+        self.assertEqual(sql('select a, length(b) from t use index (a) order by a'), [('10', '1000'), ('20', '1')])
+
+
 class Secured(certificates.TlsTest):
     def test_tidb_is_a_user_with_a_certificate(self):
         ca = ('--tls-ca', self.authority('ours'))
