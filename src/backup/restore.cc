@@ -216,9 +216,11 @@ class Restorer {
         ++expired_;
         continue;
       }
+      // A node counts a time to live from the next whole second, and zero stands for ever.
+      const std::uint64_t ttl = expires ? std::max<std::uint64_t>(pair.time - now - 1, 1) : 0;
       rows.push_back({.key = rule.Renamed(pair.key),
                       .value = pair.value,
-                      .ttl_seconds = expires ? pair.time - now : 0,
+                      .ttl_seconds = ttl,
                       .is_deleted = pair.is_deleted});
     }
     std::uint64_t all = 0;
