@@ -364,12 +364,12 @@ func checkNotLeader(t *testing.T, err error) {
 	}
 }
 
-// Clients open this stream when they start and go on without it when it is not served.
+// Who opens a stream that is not served is told so at once, before he has said anything.
 func TestUnservedServiceIsUnimplemented(t *testing.T) {
 	conn := dial(t, servers.Nodes[0].Addr)
 	stream, err := conn.NewStream(callContext(t),
 		&grpc.StreamDesc{ClientStreams: true, ServerStreams: true},
-		"/resource_manager.ResourceManager/AcquireTokenBuckets", grpc.ForceCodec(rawBytes{}))
+		"/cdcpb.ChangeData/EventFeed", grpc.ForceCodec(rawBytes{}))
 	if err != nil {
 		t.Fatal(err)
 	}
