@@ -25,7 +25,7 @@ if(RUTILE_SANITIZE)
 endif()
 add_library(rutile_warnings INTERFACE)
 target_compile_options(rutile_warnings INTERFACE
-  -Wall -Wextra -Wpedantic -Werror -Wshadow -Wconversion -Wsign-conversion -Wold-style-cast
+  -Wall -Wextra -Wpedantic $<$<BOOL:${RUTILE_WERROR}>:-Werror> -Wshadow -Wconversion -Wsign-conversion -Wold-style-cast
   -Wnon-virtual-dtor -Woverloaded-virtual -Wcast-qual -Wimplicit-fallthrough -Wextra-semi
   $<$<CXX_COMPILER_ID:GNU>:-Wduplicated-cond -Wlogical-op -Wsuggest-override>
   $<$<CXX_COMPILER_ID:Clang>:-Wthread-safety>)
@@ -108,6 +108,10 @@ function(rutile_test room)
   cmake_parse_arguments(ARG "" "" "SOURCES;DEPS;LIBS" ${ARGN})
   list(TRANSFORM ARG_DEPS PREPEND rutile_ OUTPUT_VARIABLE deps)
   rutile_optimisation(${room} optimisation)
+  if(NOT RUTILE_SANITIZE)
+    # Optimizing test code costs far more compile time than it saves when the tests run.
+    set(optimisation -O0)
+  endif()
   set(pch rutile_test_pch${optimisation})
   if(NOT TARGET ${pch})
     file(CONFIGURE OUTPUT ${PROJECT_BINARY_DIR}/test_pch.cc CONTENT "")
@@ -115,13 +119,11 @@ function(rutile_test room)
     target_link_libraries(${pch} PUBLIC rutile_options rutile_warnings GTest::gmock)
     target_precompile_headers(${pch} PRIVATE
       <gtest/gtest.h> <gmock/gmock.h> <functional> <map> <memory> <string> <vector>)
-    target_compile_definitions(${pch} PRIVATE RUTILE_SOURCE_DIR="${PROJECT_SOURCE_DIR}")
     target_compile_options(${pch} PRIVATE ${optimisation})
   endif()
   add_executable(${room}_test ${ARG_SOURCES})
   target_link_libraries(${room}_test PRIVATE ${deps} ${ARG_LIBS} rutile_options rutile_warnings
                         GTest::gmock GTest::gtest_main)
-  target_compile_definitions(${room}_test PRIVATE RUTILE_SOURCE_DIR="${PROJECT_SOURCE_DIR}")
   target_compile_options(${room}_test PRIVATE ${optimisation})
   target_precompile_headers(${room}_test REUSE_FROM ${pch})
   rutile_labelled_test(${room} ${room}_test)

@@ -45,7 +45,7 @@ rutile_test(sim
 # The files of tests/scenarios.
 rutile_test(scenarios
   SOURCES scenario_files_test.cc scenario_language_test.cc
-  DEPS base sim)
+  DEPS base sim testing)
 
 # That they can fail is shown by changes of the code, which have to follow it.
 find_package(Python3 REQUIRED COMPONENTS Interpreter)

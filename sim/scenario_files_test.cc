@@ -8,6 +8,7 @@
 #include <sstream>
 
 #include "sim/scenario_run.h"
+#include "testing/source_path.h"
 
 namespace rutile::sim {
 namespace {
@@ -21,7 +22,7 @@ std::string ReadFile(const std::filesystem::path& path) {
 std::vector<std::filesystem::path> AllFiles() {
   std::vector<std::filesystem::path> files;
   for (const auto& entry :
-       std::filesystem::directory_iterator(RUTILE_SOURCE_DIR "/tests/scenarios")) {
+       std::filesystem::directory_iterator(rutile::testing::SourcePath("tests/scenarios"))) {
     if (entry.path().extension() == ".scenario") files.push_back(entry.path());
   }
   std::sort(files.begin(), files.end());

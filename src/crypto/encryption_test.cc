@@ -93,7 +93,8 @@ TEST_F(Encryption, OverwrittenFilesHoldWhatAPlainOneWould) {
 }
 
 TEST_F(Encryption, TheDiskHasNothingReadable) {
-  const std::string text = std::string(1000, 'x') + "a secret" + std::string(16, 'y');
+  std::string text(1000, 'x');
+  text.append("a secret").append(16, 'y');
   for (const char* path : {"once", "log"}) {
     Write(path, text);
     EXPECT_EQ(text, files_->ReadAll(path).value());

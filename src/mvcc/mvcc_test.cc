@@ -22,6 +22,7 @@
 #include "mvcc/records.h"
 #include "mvcc/scanner.h"
 #include "testing/datadriven.h"
+#include "testing/source_path.h"
 
 namespace rutile::mvcc {
 namespace {
@@ -164,7 +165,7 @@ TEST(Mvcc, Scripts) {
   for (const char* name : {"read", "scan", "reverse_scan"}) {
     Script script;
     EXPECT_EQ("", rutile::testing::RunDataDriven(
-                      fmt::format("{}/src/mvcc/testdata/{}.txt", RUTILE_SOURCE_DIR, name),
+                      rutile::testing::SourcePath(fmt::format("src/mvcc/testdata/{}.txt", name)),
                       [&](const rutile::testing::Directive& d) { return script.Run(d); }));
   }
 }

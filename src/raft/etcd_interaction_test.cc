@@ -17,6 +17,7 @@
 #include "raft/testing/etcd_differences.h"
 #include "raft/testing/etcd_text.h"
 #include "raft/testing/etcd_world.h"
+#include "testing/source_path.h"
 
 namespace rutile::raft {
 namespace {
@@ -26,7 +27,7 @@ using testing::EtcdDifferences;
 using testing::EtcdScript;
 using testing::EtcdWorld;
 
-constexpr const char* kTable = RUTILE_SOURCE_DIR "/src/raft/testing/etcd_differences.txt";
+constexpr const char* kTable = "src/raft/testing/etcd_differences.txt";
 
 std::string ReadFile(const std::string& path) {
   std::ifstream in(path);
@@ -156,11 +157,10 @@ TEST(EtcdDifferences, WhatCannotBeRead) {
 TEST(EtcdInteraction, Scripts) {
   const auto files = testing::EtcdSuite("interaction");
   if (!files) {
-    GTEST_SKIP() << "etcd's interaction scripts are not in "
-                 << (std::filesystem::path(RUTILE_SOURCE_DIR) /
-                     "../shared/conformance/etcd-raft/interaction");
+    GTEST_SKIP() << "../shared/conformance/etcd-raft/interaction is missing";
   }
-  const EtcdDifferences table = EtcdDifferences::Parse(ReadFile(kTable));
+  const EtcdDifferences table =
+      EtcdDifferences::Parse(ReadFile(rutile::testing::SourcePath(kTable)));
   ASSERT_EQ("", table.error());
   Score score;
   for (const std::string& file : *files) RunScript(file, table, score);

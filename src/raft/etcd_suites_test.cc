@@ -4,7 +4,6 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
-#include <iostream>
 #include <map>
 #include <memory>
 #include <optional>
@@ -222,11 +221,7 @@ class Changer {
 void RunSuite(const std::string& suite, int expected_cases,
               const std::function<std::function<std::string(const EtcdCommand&)>()>& make) {
   const auto files = testing::EtcdSuite(suite);
-  if (!files) {
-    std::cerr << "NOT RUN: etcd's suite '" << suite
-              << "' is not beside this source tree (../shared/conformance/etcd-raft)\n";
-    return;
-  }
+  if (!files) GTEST_SKIP() << "../shared/conformance/etcd-raft/" << suite << " is missing";
   int cases = 0;
   for (const std::string& file : *files) {
     EXPECT_EQ("", testing::RunEtcdScript(file, make(), cases));

@@ -22,6 +22,7 @@
 
 #include "raft/testing/test_cluster.h"
 #include "testing/datadriven.h"
+#include "testing/source_path.h"
 
 namespace rutile::raft {
 namespace {
@@ -213,7 +214,7 @@ class Script {
 TEST(RaftScripts, Testdata) {
   std::size_t files = 0;
   for (const auto& file :
-       std::filesystem::directory_iterator(RUTILE_SOURCE_DIR "/src/raft/testdata")) {
+       std::filesystem::directory_iterator(rutile::testing::SourcePath("src/raft/testdata"))) {
     ++files;
     Script script;
     EXPECT_EQ("", rutile::testing::RunDataDriven(

@@ -13,6 +13,7 @@
 #include "mvcc/reader.h"
 #include "mvcc/records.h"
 #include "testing/datadriven.h"
+#include "testing/source_path.h"
 #include "txn/check_secondary_locks.h"
 #include "txn/check_status.h"
 #include "txn/commit.h"
@@ -456,7 +457,7 @@ TEST(TxnActions, Scripts) {
                            "flush", "one_phase", "pessimistic", "rollback", "shared", "status"}) {
     Script script;
     EXPECT_EQ("", rutile::testing::RunDataDriven(
-                      fmt::format("{}/src/txn/testdata/{}.txt", RUTILE_SOURCE_DIR, name),
+                      rutile::testing::SourcePath(fmt::format("src/txn/testdata/{}.txt", name)),
                       [&](const rutile::testing::Directive& d) { return script.Run(d); }));
   }
 }

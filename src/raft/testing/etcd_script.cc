@@ -8,6 +8,7 @@
 #include <string_view>
 
 #include "base/trim.h"
+#include "testing/source_path.h"
 
 namespace rutile::raft::testing {
 namespace {
@@ -105,7 +106,7 @@ EtcdScript ParseEtcdScript(const std::string& text) { return ScriptReader(text).
 
 std::optional<std::vector<std::string>> EtcdSuite(const std::string& suite) {
   const auto folder =
-      std::filesystem::path(RUTILE_SOURCE_DIR) / "../shared/conformance/etcd-raft" / suite;
+      std::filesystem::path(rutile::testing::SourcePath("../shared/conformance/etcd-raft")) / suite;
   if (!std::filesystem::is_directory(folder)) return std::nullopt;
   std::vector<std::string> files;
   for (const auto& file : std::filesystem::directory_iterator(folder)) {
