@@ -50,14 +50,15 @@ add_subdirectory(bench)
 add_subdirectory(fuzz)
 add_subdirectory(tests/cluster)
 add_subdirectory(tests/chaos)
+add_subdirectory(tests/clients)
 add_subdirectory(tests/sim)
+add_subdirectory(tests/tidb)
 include(cmake/package.cmake)
 include(cmake/program.cmake)
 
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
-add_test(NAME tidy COMMAND Python3::Interpreter ${PROJECT_SOURCE_DIR}/tools/tidy.py
-         WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
-add_test(NAME tidy_test COMMAND Python3::Interpreter ${PROJECT_SOURCE_DIR}/tools/tidy_test.py
-         WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
-add_test(NAME clang_tidy_test COMMAND Python3::Interpreter ${PROJECT_SOURCE_DIR}/tools/clang_tidy_test.py
-         WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
+foreach(tool tidy tidy_test clang_tidy_test test_report_test)
+  add_test(NAME ${tool} COMMAND Python3::Interpreter ${PROJECT_SOURCE_DIR}/tools/${tool}.py
+           WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
+endforeach()
+set_tests_properties(clang_tidy_test PROPERTIES SKIP_RETURN_CODE 77)

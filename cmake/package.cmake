@@ -41,4 +41,5 @@ if(NOT RUTILE_SANITIZE)
 endif()
 if(CMAKE_BUILD_TYPE STREQUAL "RelWithDebInfo")  # Once: it builds a tree of its own.
   add_test(NAME package_fetched COMMAND ${PROJECT_SOURCE_DIR}/tests/package/run_fetched)
+  set_tests_properties(package_fetched PROPERTIES RUN_SERIAL TRUE)  # It compiles on all CPUs.
 endif()

@@ -96,7 +96,7 @@ add_custom_target(world_tests)
 function(rutile_labelled_test name program)
   add_dependencies(${RUTILE_TEST_LABEL}_tests ${program})
   add_test(NAME ${name} COMMAND ${program} ${ARGN})
-  set_tests_properties(${name} PROPERTIES LABELS ${RUTILE_TEST_LABEL})
+  set_tests_properties(${name} PROPERTIES LABELS ${RUTILE_TEST_LABEL} PROCESSORS 2)
 endfunction()
 
 # Tests share a precompiled header: gtest costs more to parse than most of our files. clang uses it only

@@ -4,6 +4,7 @@ finds the word BAD in a file or in what it includes and writes down that it was 
 import io
 import json
 import pathlib
+import shutil
 import sys
 import tempfile
 import unittest
@@ -161,4 +162,7 @@ class ClangTidyTest(unittest.TestCase):
 
 
 if __name__ == '__main__':
+    if not shutil.which(clang_tidy.COMPILER):
+        print('SKIPPED: no clang: scripts/install-deps --lint')
+        sys.exit(77)
     unittest.main()

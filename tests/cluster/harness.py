@@ -21,7 +21,7 @@ PATIENCE_SECONDS = 120
 
 binary = os.environ.get('RUTILE', 'build/release/src/cmd/rutile')
 
-_given_ports = set()
+_port_reservations = []
 
 
 def free_port():
@@ -29,14 +29,16 @@ def free_port():
     that none of those takes it before the node that is meant to."""
     while True:
         port = random.randint(15000, 31000)
-        if port in _given_ports:
-            continue
+        # An abstract socket reserves the number against this and other test processes until this one exits.
+        reservation = socket.socket(socket.AF_UNIX)
         with socket.socket() as probe:
             try:
+                reservation.bind(f'\0rutile-test-port-{port}')
                 probe.bind(('127.0.0.1', port))
             except OSError:
+                reservation.close()
                 continue
-        _given_ports.add(port)
+        _port_reservations.append(reservation)
         return port
 
 

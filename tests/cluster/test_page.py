@@ -14,7 +14,7 @@ ROWS = "return [...document.querySelectorAll('#replicas tr')].slice(1).map((row)
 class Page(ClusterTest):
     def test_a_region_is_found_by_its_key(self):
         if not browser.find():
-            self.skipTest('no browser')
+            self.skipTest('no browser: scripts/install-deps --browser')
         at = f'127.0.0.1:{free_port()}'
         node = self.serving('data', '--status-listen', at)
         for i in range(MANY):
@@ -35,7 +35,7 @@ class Page(ClusterTest):
 
     def test_the_cluster_and_what_is_wrong_with_it(self):
         if not browser.find():
-            self.skipTest('no browser')
+            self.skipTest('no browser: scripts/install-deps --browser')
         ports = [free_port() for _ in range(3)]
         nodes = self.cluster()
         for node, port in zip(nodes, ports):

@@ -38,7 +38,7 @@ class Writer(threading.Thread):
         self.join()
 
 
-@unittest.skipUnless(RELEASED.exists(), f'the released program is not at {RELEASED}')
+@unittest.skipUnless(RELEASED.exists(), '../shared/compat is missing')
 class Upgrade(ClusterTest):
     def setUp(self):
         super().setUp()

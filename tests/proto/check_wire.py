@@ -11,6 +11,7 @@ Uses protoc and the standard library only.
 """
 
 import argparse
+import os
 import pathlib
 import subprocess
 import sys
@@ -209,7 +210,8 @@ def main():
         wrong += check_table(facts, table(args.table))
         compared = f"compared with {args.table}"
     else:
-        compared = f"SKIPPED the comparison with the table of facts: {args.table} is not there"
+        print(f"SKIPPED: comparison: {os.path.relpath(args.table, ROOT)} is missing")
+        compared = "not compared with the table of facts"
     for line in wrong:
         print(line)
     print(f"{len(facts)} facts in proto/, {len(wrong)} wrong; {compared}")

@@ -18,8 +18,10 @@ import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / 'scenarios'))
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / 'cluster'))
 import browser  # noqa: E402
 import planting  # noqa: E402
+import verdict  # noqa: E402
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 STORY = ROOT / 'tests/scenarios/rejoining-leader-replaces-and-commits-cached-entry.scenario'
@@ -232,8 +234,9 @@ def main():
     parser.add_argument('--planted', action='store_true')
     _, words = parser.parse_known_args(namespace=ARGUMENTS)
     if browser.find() is None:
+        print('SKIPPED: no browser: scripts/install-deps --browser')
         return 77
-    unittest.main(argv=[sys.argv[0], *words])
+    return verdict.exit_code(unittest.main(argv=[sys.argv[0], *words], exit=False).result)
 
 
 if __name__ == '__main__':
