@@ -4,6 +4,7 @@
 
 #include "cmd/read_file.h"
 #include "crypto/encrypted_files.h"
+#include "crypto/stray_headers.h"
 #include "engine/rocks/rocks_encryption.h"
 #include "node/identity.h"
 #include "store/snapshot_file.h"
@@ -65,6 +66,18 @@ Result<std::unique_ptr<DataEncryption>> DataEncryption::OpenOrBegin(FileSystem& 
     RUTILE_RETURN_IF_ERROR(crypto::Keyring::Create(disk, masters).status());
   }
   return Open(disk, key_file);
+}
+
+Status DataEncryption::RepairIngestedSsts(const std::string& engine_directory, Logger& logger) {
+  // A crash can leave the only link to such an SST among the snapshots.
+  for (const char* directory : {engine_directory.c_str(), store::SnapshotFile::Directory()}) {
+    RUTILE_ASSIGN_OR_RETURN(const std::size_t repaired,
+                            crypto::TruncateStrayHeaders(disk_, directory));
+    if (repaired == 0) continue;
+    RUTILE_LOG(logger, kInfo, "removed a stray encryption header from ingested SSTs",
+               {"directory", directory}, {"files", std::to_string(repaired)});
+  }
+  return {};
 }
 
 void DataEncryption::Rotate(Logger& logger) {

@@ -30,6 +30,8 @@ class DataEncryption {
 
   FileSystem& files() { return *files_; }
   rocksdb::Env* env() { return env_.get(); }
+  // Repairs the SSTs that an earlier release ingested. REQUIRES: the engine is not open.
+  Status RepairIngestedSsts(const std::string& engine_directory, Logger& logger);
   // Changes to the first key of the file, if that is a new one. One thread at a time.
   void Rotate(Logger& logger);
 

@@ -54,6 +54,7 @@
 namespace rutile::cmd {
 namespace {
 
+constexpr const char* kEngineDirectory = "kv";  // In the data directory.
 constexpr int kBackgroundNice = 5;
 constexpr int kQueryNice = 2;
 // How long a stop waits for others to take over leadership, and for requests under way.
@@ -219,7 +220,7 @@ class Server::Parts {
   // Of the disk with the data; where that cannot be told, as much as it takes to try.
   std::uint64_t FreeBytes();
   void MakeRoom();
-  std::string EngineDirectory() const { return options_.data + "/kv"; }
+  std::string EngineDirectory() const { return options_.data + "/" + kEngineDirectory; }
   void RegisterStoreCalls(rpc::Methods& methods);
   Status Listen(const Process& process);
   void MakeTransport();
@@ -342,7 +343,10 @@ Status Server::Parts::Secure(const Process& process) {
   slow_.SetThreshold(options_.slow_request);
   RUTILE_ASSIGN_OR_RETURN(encryption_,
                           DataEncryption::OpenOrBegin(files_, options_.encryption_key_file));
-  if (encryption_ != nullptr) encryption_->Rotate(logger_);
+  if (encryption_ != nullptr) {
+    encryption_->Rotate(logger_);
+    RUTILE_RETURN_IF_ERROR(encryption_->RepairIngestedSsts(kEngineDirectory, logger_));
+  }
   RUTILE_ASSIGN_OR_RETURN(
       settings_,
       NodeSettings::Open({.given = process.given,

@@ -1,7 +1,7 @@
 find_package(OpenSSL 3 REQUIRED)
 
 rutile_library(crypto
-  SOURCES digest.cc encrypted_files.cc file_cipher.cc keyring.cc
+  SOURCES digest.cc encrypted_files.cc file_cipher.cc keyring.cc stray_headers.cc
   DEPS base codec env
   LIBS OpenSSL::Crypto)
 

@@ -2,11 +2,13 @@
 #include <gtest/gtest.h>
 
 #include <atomic>
+#include <map>
 #include <thread>
 
 #include "base/random.h"
 #include "crypto/digest.h"
 #include "crypto/encrypted_files.h"
+#include "crypto/stray_headers.h"
 #include "env/posix/posix_files.h"
 #include "env/testing/temporary_directory.h"
 
@@ -90,6 +92,24 @@ TEST_F(Encryption, OverwrittenFilesHoldWhatAPlainOneWould) {
     ASSERT_EQ(model.substr(at, size), file->ReadAt(at, size).value()) << "step " << step;
   }
   EXPECT_EQ(model, files_->ReadAll("log").value());
+}
+
+TEST_F(Encryption, OnlyAStrayHeaderIsTruncated) {
+  const std::string header = keyring_->NewHeader();
+  const std::string table = header + std::string(5000, 't');
+  ASSERT_TRUE(base_.CreateDirectories("kv/subdirectory").ok());
+  const std::map<std::string, std::string> intact = {
+      {"kv/empty", ""}, {"kv/header", header}, {"kv/table", table}};
+  for (const auto& [path, bytes] : intact) {
+    ASSERT_TRUE(base_.Create(path).value()->WriteAt(0, bytes).ok());
+  }
+  ASSERT_TRUE(base_.Create("kv/ingested").value()->WriteAt(0, table + keyring_->NewHeader()).ok());
+
+  EXPECT_EQ(TruncateStrayHeaders(base_, "kv").value(), 1u);
+  EXPECT_EQ(base_.ReadAll("kv/ingested").value(), table);
+  for (const auto& [path, bytes] : intact) EXPECT_EQ(base_.ReadAll(path).value(), bytes) << path;
+  EXPECT_EQ(TruncateStrayHeaders(base_, "kv").value(), 0u);
+  EXPECT_EQ(TruncateStrayHeaders(base_, "missing").value(), 0u);
 }
 
 TEST_F(Encryption, TheDiskHasNothingReadable) {

@@ -159,6 +159,8 @@ Result<std::optional<FileCipher>> Keyring::CipherOf(std::string_view header) con
                                        ", which " + kFileName + " lacks; is that an older copy?");
 }
 
+bool Keyring::IsHeader(std::string_view bytes) { return ParseFileHeader(bytes).has_value(); }
+
 bool Keyring::IsCurrent(std::string_view header) const {
   const std::optional<FileHeader> parsed = ParseFileHeader(header);
   MutexLock lock(mutex_);

@@ -40,6 +40,8 @@ class Keyring {
   std::string NewHeader() const;
   // Nothing: the header is none, as a crash leaves it in a file that was never synced.
   Result<std::optional<FileCipher>> CipherOf(std::string_view header) const;
+  // Returns whether `bytes` begin with an intact file header.
+  static bool IsHeader(std::string_view bytes);
   // Whether the header names the newest data key.
   bool IsCurrent(std::string_view header) const;
 

@@ -67,7 +67,8 @@ class EngineContract : public ::testing::TestWithParam<EngineKind> {
 
 INSTANTIATE_TEST_SUITE_P(Engines, EngineContract,
                          ::testing::Values(EngineKind::kMemory, EngineKind::kRocks,
-                                           EngineKind::kRocksWithTinyBuffers),
+                                           EngineKind::kRocksWithTinyBuffers,
+                                           EngineKind::kRocksEncrypted),
                          [](const auto& kind) { return ToString(kind.param); });
 
 // With the bytes that tell versions apart.

@@ -76,6 +76,31 @@ class Encryption(ClusterTest):
         self.assertEqual(telling_files(new), [])
         self.assert_ok(run('scan', *HEX, at=new.start().await_listening().address), rows(0, 2000))
 
+    def assert_scrubbed_clean(self, node):
+        wait_until('a scrub pass', lambda: node.status()['engine']['scrub_passes'] > 0)
+        for sign in ('damaged data', 'size mismatch'):
+            self.assertNotIn(sign, node.output())
+
+    def test_an_ingested_snapshot_is_not_damage(self):
+        old = self.serving('old', *self.key)
+        self.put(old, 0, 3000)
+        new = self.serving('new', '--join', old.address, *self.key, name='n2')
+        wait_until('an ingested SST', lambda: new.status()['engine']['table_file_bytes'] > 1 << 20)
+        new.kill()
+        self.assert_scrubbed_clean(new.start().await_listening())
+        self.assert_ok(run('scan', *HEX, at=new.address), rows(0, 3000))
+
+    def test_ssts_with_the_stray_header_of_an_earlier_release_are_repaired(self):
+        node = self.serving('data', *self.key)
+        self.put(node, 0, 500)
+        node.stop()
+        ssts = {path: path.read_bytes() for path in pathlib.Path(node.directory, 'kv').glob('*.sst')}
+        for path, contents in ssts.items():
+            path.write_bytes(contents + contents[:4096])
+        self.assert_scrubbed_clean(node.start().await_listening())
+        self.assertRegex(node.output(), rf'stray encryption header.*files={len(ssts)}\]')
+        self.assert_ok(run('scan', *HEX, at=node.address), rows(0, 500))
+
     def test_files_that_a_loss_of_power_has_left_empty_do_no_harm(self):
         node = self.serving('data', *self.key)
         self.put(node, 0, 100)

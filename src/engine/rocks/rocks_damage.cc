@@ -5,6 +5,7 @@
 #include <rocksdb/metadata.h>
 #include <rocksdb/table.h>
 
+#include <algorithm>
 #include <charconv>
 #include <optional>
 #include <utility>
@@ -13,6 +14,11 @@
 
 namespace rutile::engine {
 namespace {
+
+// One step of the scrubber verifies SSTs until it has read this much. Opening a file has a cost of
+// its own, so a small SST counts as the minimum.
+constexpr std::uint64_t kScrubStepBytes = std::uint64_t{16} << 20;
+constexpr std::uint64_t kScrubMinSstBytes = std::uint64_t{256} << 10;
 
 // "... in /data/kv/000012.sst offset 5 size 9": all that RocksDB tells of where it is.
 std::optional<std::uint64_t> TableNumberIn(const std::string& text) {
@@ -68,10 +74,13 @@ std::vector<Damage> RocksScrub::Step() {
     ListTables();
     next = tables_.upper_bound(verified_);
   }
-  if (next != tables_.end()) {
+  for (std::uint64_t bytes = 0; next != tables_.end() && bytes < kScrubStepBytes;) {
     verified_ = next->first;
-    Verify(verified_);
+    bytes += std::max(next->second.bytes, kScrubMinSstBytes);
+    Verify(verified_);  // This may list the SSTs again.
+    next = tables_.upper_bound(verified_);
   }
+  if (next == tables_.end()) passes_.fetch_add(1, std::memory_order_relaxed);
   for (const std::uint64_t number : suspects) Verify(number);
   PauseCompactions();
   std::vector<Damage> all;
@@ -90,7 +99,8 @@ void RocksScrub::ListTables() {
         tables_[file.file_number] = {.family = family,
                                      .path = file.db_path + file.name,
                                      .first = file.smallestkey,
-                                     .last = file.largestkey};
+                                     .last = file.largestkey,
+                                     .bytes = file.size};
       }
     }
   }

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <array>
+#include <atomic>
 #include <cstdint>
 #include <map>
 #include <set>
@@ -34,6 +35,8 @@ class RocksScrub {
 
   // See KvEngine::FindDamage().
   std::vector<Damage> Step();
+  // Returns how often it has gone through all SSTs. Any thread may call this.
+  std::uint64_t passes() const { return passes_.load(std::memory_order_relaxed); }
 
  private:
   struct Table {
@@ -41,6 +44,7 @@ class RocksScrub {
     std::string path = {};
     std::string first = {};
     std::string last = {};
+    std::uint64_t bytes = 0;
   };
 
   void ListTables();
@@ -52,6 +56,7 @@ class RocksScrub {
   std::uint64_t verified_ = 0;             // In this turn through all of them.
   std::map<std::uint64_t, Damage> damaged_;
   std::array<bool, kAllFamilies.size()> paused_ = {};
+  std::atomic<std::uint64_t> passes_ = 0;
 };
 
 // Removes the table files that have nothing but keys of [begin, end), unread. An empty `end` means

@@ -2,6 +2,7 @@
 
 #include <rocksdb/env.h>
 #include <rocksdb/env_encryption.h>
+#include <rocksdb/file_system.h>
 
 #include <utility>
 
@@ -65,11 +66,28 @@ class KeyringProvider final : public rocksdb::EncryptionProvider {
   const crypto::Keyring& keyring_;
 };
 
+// Refuses to open an existing file for writing. RocksDB's encrypting file system appends a new
+// header whenever it reopens a file, which hides an SST's footer. RocksDB reopens files only to
+// sync an ingested SST, which its writer has already synced, and to trim its own unused WAL. It
+// skips both steps when the file system does not support them.
+class WriteOnceFileSystem final : public rocksdb::FileSystemWrapper {
+ public:
+  using FileSystemWrapper::FileSystemWrapper;
+
+  const char* Name() const override { return "rutile.WriteOnce"; }
+  rocksdb::IOStatus ReopenWritableFile(const std::string& path,
+                                       const rocksdb::FileOptions& /*options*/,
+                                       std::unique_ptr<rocksdb::FSWritableFile>* /*result*/,
+                                       rocksdb::IODebugContext* /*debug*/) override {
+    return rocksdb::IOStatus::NotSupported("an encrypted file is written only once", path);
+  }
+};
+
 }  // namespace
 
 std::shared_ptr<rocksdb::Env> NewEncryptedRocksEnv(const crypto::Keyring& keyring) {
-  return std::shared_ptr<rocksdb::Env>(rocksdb::NewEncryptedEnv(
-      rocksdb::Env::Default(), std::make_shared<KeyringProvider>(keyring)));
+  return rocksdb::NewCompositeEnv(std::make_shared<WriteOnceFileSystem>(rocksdb::NewEncryptedFS(
+      rocksdb::FileSystem::Default(), std::make_shared<KeyringProvider>(keyring))));
 }
 
 }  // namespace rutile::engine

@@ -243,6 +243,7 @@ class RocksEngine final : public KvEngine {
     Numbers numbers = {{"written_sequence", WrittenSequence()},
                        {"durable_sequence", DurableSequence()},
                        {"open_snapshots", open_snapshots_.load(std::memory_order_relaxed)},
+                       {"scrub_passes", scrub_.passes()},
                        {"failed", health_->Check().ok() ? 0u : 1u},
                        {"may_have_range_deletions", families_.may_have_ranges ? 1u : 0u}};
     const auto of_all = [&](const char* name, const std::string& property) {

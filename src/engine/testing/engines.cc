@@ -33,12 +33,17 @@ std::string ToString(EngineKind kind) {
     case EngineKind::kMemory: return "Memory";
     case EngineKind::kRocks: return "Rocks";
     case EngineKind::kRocksWithTinyBuffers: return "RocksWithTinyBuffers";
+    case EngineKind::kRocksEncrypted: return "RocksEncrypted";
   }
   RUTILE_UNREACHABLE();
 }
 
 EngineUnderTest::EngineUnderTest(EngineKind kind)
     : kind_(kind), files_(std::make_unique<posix::PosixFileSystem>(directory_.path())) {
+  if (kind == EngineKind::kRocksEncrypted) {
+    keyring_ = crypto::Keyring::Create(*files_, {std::string(32, 'k')}).value();
+    env_ = NewEncryptedRocksEnv(*keyring_);
+  }
   Open();
 }
 
@@ -57,7 +62,7 @@ void EngineUnderTest::Write(const WriteBatch& batch) {
 void EngineUnderTest::Open() {
   const auto open = [this] {
     if (kind_ == EngineKind::kMemory) return OpenMemoryEngine(*files_, "kv");
-    RocksOptions options = {.directory = directory_.path() + "/kv"};
+    RocksOptions options = {.directory = directory_.path() + "/kv", .env = env_.get()};
     if (kind_ == EngineKind::kRocksWithTinyBuffers) options.write_buffer_bytes = 64 << 10;
     return OpenRocksEngine(options);
   };

@@ -6,7 +6,9 @@
 #include <vector>
 
 #include "base/status.h"
+#include "crypto/keyring.h"
 #include "engine/kv_engine.h"
+#include "engine/rocks/rocks_encryption.h"
 #include "env/env.h"
 
 namespace rutile::engine::testing {
@@ -29,6 +31,7 @@ enum class EngineKind : std::uint8_t {
   kMemory,
   kRocks,
   kRocksWithTinyBuffers,  // Flushes by itself all the time.
+  kRocksEncrypted,
 };
 std::string ToString(EngineKind kind);
 
@@ -50,6 +53,8 @@ class EngineUnderTest {
   const EngineKind kind_;
   TemporaryDirectory directory_;
   std::unique_ptr<FileSystem> files_;
+  std::unique_ptr<crypto::Keyring> keyring_;  // Null unless the engine is encrypted.
+  std::shared_ptr<rocksdb::Env> env_;         // Null unless the engine is encrypted.
   std::unique_ptr<KvEngine> engine_;
 };
 
