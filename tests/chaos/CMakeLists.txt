@@ -1,5 +1,5 @@
 # Real processes under real faults. These tests need root, and are skipped without it.
-add_executable(chaos_client client.cc)
+add_executable(chaos_client client.cc target.cc)
 target_link_libraries(chaos_client PRIVATE rutile_rpc rutile_sim rutile_proto rutile_options
                       rutile_warnings)
 
@@ -10,6 +10,8 @@ function(rutile_chaos_test name script)
   set_tests_properties(${name} PROPERTIES SKIP_RETURN_CODE 77 RUN_SERIAL TRUE)
 endfunction()
 rutile_chaos_test(chaos_story story --rounds 24)
+rutile_chaos_test(features_chaos_story story --rounds 12 --features all)
+rutile_chaos_test(features_chaos_run run --seconds 20 --features all)
 
 # What the story on three real nodes would notice; without nodes.
 add_test(NAME chaos_story_test

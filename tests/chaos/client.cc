@@ -28,9 +28,9 @@
 #include "base/random.h"
 #include "env/posix/posix_clock.h"
 #include "proto/kvrpcpb.pb.h"
-#include "rpc/wire/h2_channel.h"
 #include "sim/linearizability.h"
 #include "store/region.h"
+#include "tests/chaos/target.h"
 
 namespace rutile {
 namespace {
@@ -134,11 +134,11 @@ enum class Outcome { kAnswered, kNoEffect, kUnknown };
 
 class Client {
  public:
-  Client(const std::vector<std::string>& nodes, Record& record, Instant begin, std::uint64_t id,
-         std::uint64_t seed)
-      : record_(record), begin_(begin), id_(id), random_(seed * kClients + id) {
+  Client(const Target& cluster, const std::vector<std::string>& nodes, Record& record,
+         Instant begin, std::uint64_t id, std::uint64_t seed)
+      : cluster_(cluster), record_(record), begin_(begin), id_(id), random_(seed * kClients + id) {
     for (const std::string& node : nodes) {
-      channels_.push_back(rpc::NewH2Channel(node, rpc::SharedClientLoop()));
+      channels_.push_back(cluster.Connect(node));
     }
   }
 
@@ -161,6 +161,7 @@ class Client {
     if (key.substr(0, key.rfind('-')) != era_) {
       era_ = key.substr(0, key.rfind('-'));
       last_seen_.reset();
+      regions_.clear();
     }
     RegisterCall call{.client = id_, .invoked = Now()};
     record_.Begin(key, call.invoked);
@@ -177,7 +178,7 @@ class Client {
     }
     for (;;) {
       call.store = target_ + 1;
-      const Outcome outcome = Attempt(key, &call);
+      const Outcome outcome = Attempt(cluster_.first_key() + key, &call);
       if (outcome == Outcome::kAnswered) {
         call.returned = Now();
         last_seen_ = WasLeft(call);
@@ -257,7 +258,9 @@ class Client {
 
   template <class Request, class Response>
   Outcome Send(const std::string& name, Request& request, Response* response) {
-    request.mutable_context()->set_region_id(store::kFirstUserRegion.value());
+    const auto route = regions_.try_emplace(request.key(), store::kFirstUserRegion.value()).first;
+    request.mutable_context()->set_region_id(route->second);
+    cluster_.Address(request.mutable_context());
     // Shared with a callback that may come after all.
     const auto answer = std::make_shared<Response>();
     const auto ended = std::make_shared<std::promise<Status>>();
@@ -280,10 +283,16 @@ class Client {
     const std::uint64_t leader = error.not_leader().leader().store_id();
     target_ =
         leader >= 1 && leader <= channels_.size() ? leader - 1 : random_.Below(channels_.size());
+    if (error.has_key_not_in_region() || error.has_region_not_found()) {
+      const auto region = cluster_.FindRegion(*channels_[target_], request.key());
+      if (region) route->second = region->id();
+    }
     return error.has_undetermined_result() ? Outcome::kUnknown : Outcome::kNoEffect;
   }
 
+  const Target& cluster_;
   std::vector<std::unique_ptr<rpc::Channel>> channels_;
+  std::map<std::string, std::uint64_t> regions_;  // The region of each key in use, as last known.
   Record& record_;
   const Instant begin_;
   const std::uint64_t id_;
@@ -308,42 +317,64 @@ std::vector<std::string> Split(std::string_view list) {
 class Contents {
  public:
   // Nothing: not to be read, for the reason that is printed.
-  static std::optional<Contents> Of(const std::string& node) {
-    const auto channel = rpc::NewH2Channel(node, rpc::SharedClientLoop());
+  static std::optional<Contents> Of(const Target& cluster, const std::string& node) {
+    const auto channel = cluster.Connect(node);
     Contents contents;
-    kvrpcpb::RawScanRequest request;
-    request.mutable_context()->set_region_id(store::kFirstUserRegion.value());
-    request.mutable_context()->set_replica_read(true);
-    request.set_limit(10'000);
-    for (;;) {
-      kvrpcpb::RawScanResponse response;
-      std::promise<Status> ended;
-      channel->CallMessage("/tikvpb.Tikv/RawScan", request, &response, Seconds(20),
-                           [&](Status status) { ended.set_value(std::move(status)); });
-      const Status status = ended.get_future().get();
-      if (!status.ok() || response.has_region_error()) {
-        std::fprintf(stderr, "%s: %s%s\n", node.c_str(), status.ToString().c_str(),
-                     response.region_error().message().c_str());
+    std::optional<std::string> next = cluster.first_key();
+    // A region can split between finding it and reading it.
+    for (int failures = 0; next;) {
+      const Status status = contents.ReadSome(cluster, *channel, &next);
+      if (status.ok()) continue;
+      if (++failures == kMaxScanFailures) {
+        std::fprintf(stderr, "%s: %s\n", node.c_str(), status.ToString().c_str());
         return std::nullopt;
       }
-      if (response.kvs().empty()) return contents;
-      for (const auto& pair : response.kvs()) contents.pairs_.emplace(pair.key(), pair.value());
-      request.set_start_key(response.kvs().rbegin()->key() + '\0');
+      std::this_thread::sleep_for(std::chrono::milliseconds(200));
     }
+    return contents;
   }
 
   std::size_t size() const { return pairs_.size(); }
   friend bool operator==(const Contents&, const Contents&) = default;
 
  private:
+  static constexpr int kMaxScanFailures = 50;
+
+  // Reads pairs from `**next` on and advances it. It is empty after the last pair.
+  Status ReadSome(const Target& cluster, rpc::Channel& channel, std::optional<std::string>* next) {
+    const std::optional<metapb::Region> region = cluster.FindRegion(channel, **next);
+    if (!region) return Status(Code::kUnavailable, "placement does not answer");
+    kvrpcpb::RawScanRequest request;
+    cluster.Address(request.mutable_context());
+    request.mutable_context()->set_region_id(region->id());
+    *request.mutable_context()->mutable_region_epoch() = region->region_epoch();
+    request.mutable_context()->set_replica_read(true);
+    request.set_start_key(**next);
+    request.set_end_key(cluster.end_key());
+    request.set_limit(10'000);
+    kvrpcpb::RawScanResponse response;
+    std::promise<Status> ended;
+    channel.CallMessage("/tikvpb.Tikv/RawScan", request, &response, Seconds(20),
+                        [&](Status status) { ended.set_value(std::move(status)); });
+    RUTILE_RETURN_IF_ERROR(ended.get_future().get());
+    if (response.has_region_error()) {
+      return Status(Code::kUnavailable, response.region_error().message());
+    }
+    for (const auto& pair : response.kvs()) pairs_.emplace(pair.key(), pair.value());
+    *next = response.kvs().empty() ? cluster.EndOf(*region) : response.kvs().rbegin()->key() + '\0';
+    if ((*next)->empty() || (!cluster.end_key().empty() && **next >= cluster.end_key()))
+      next->reset();
+    return {};
+  }
+
   std::map<std::string, std::string> pairs_;
 };
 
-bool CompareContents(const std::vector<std::string>& nodes) {
-  const std::optional<Contents> first = Contents::Of(nodes.front());
+bool CompareContents(const Target& cluster, const std::vector<std::string>& nodes) {
+  const std::optional<Contents> first = Contents::Of(cluster, nodes.front());
   if (!first) return false;
   for (const std::string& node : nodes) {
-    const std::optional<Contents> other = Contents::Of(node);
+    const std::optional<Contents> other = Contents::Of(cluster, node);
     if (!other) return false;
     if (*other == *first) continue;
     std::fprintf(stderr, "%s and %s do not hold the same\n", nodes.front().c_str(), node.c_str());
@@ -359,7 +390,8 @@ int Main(int argc, char** argv) {
     std::fprintf(stderr, "usage: chaos_client HOST:PORT,HOST:PORT,... SECONDS SEED | contents\n");
     return 2;
   }
-  if (what == "contents") return CompareContents(Split(argv[1])) ? 0 : 1;
+  const Target cluster;
+  if (what == "contents") return CompareContents(cluster, Split(argv[1])) ? 0 : 1;
   std::signal(SIGTERM, [](int) { stop_asked = true; });
   const std::vector<std::string> nodes = Split(argv[1]);
   const Duration length = Seconds(std::atoi(argv[2]));
@@ -370,7 +402,7 @@ int Main(int argc, char** argv) {
   std::vector<std::thread> threads;
   for (std::uint64_t id = 0; id < kClients; ++id) {
     threads.emplace_back([&, id] {
-      Client(nodes, record, begin, id, seed).Run(length);
+      Client(cluster, nodes, record, begin, id, seed).Run(length);
       --running;
     });
   }

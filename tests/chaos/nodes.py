@@ -18,6 +18,10 @@ import time
 import log_writer
 from log_writer import Skip
 
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / 'cluster'))
+import features  # noqa: E402
+from drill import Drill  # noqa: E402
+
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 NAMES = ('n1', 'n2', 'n3')  # Of the stores 1, 2 and 3.
 PORT, STATUS_PORT = 20160, 20180
@@ -168,10 +172,14 @@ class Cluster:
 
     def __init__(self, arguments, net, scratch, flags=()):
         self.binary, self.client, self.net = str(arguments.binary), str(arguments.client), net
+        os.environ['RUTILE_TEST_FEATURES'] = arguments.features
+        self.features = features.Features(features.selected(), scratch, map(net.address, NAMES))
+        os.environ.update(self.features.environment)
+        self.keyspace = features.keyspace_flags(self.features.names)
         self.nodes = {}
         try:
             for name in NAMES:
-                self.nodes[name] = Node(name, net, scratch, self.binary, flags)
+                self.nodes[name] = Node(name, net, scratch, self.binary, (*flags, *self.features.node_flags))
         except Skip:
             self.close()
             raise
@@ -215,19 +223,44 @@ class Cluster:
         print(f'contents: {compared.stdout.strip()}')
         return [] if compared.returncode == 0 else [f'contents: {compared.stderr}']
 
+    def write_ballast(self, keys):
+        """With tiny regions, writes a region's worth of bytes to each key, so that regions split there."""
+        if 'tiny-regions' not in self.features.names:
+            return
+        rows = ''.join(f'{key}\t{os.urandom(features.TINY_REGION_BYTES).hex()}\n' for key in keys)
+        subprocess.run([self.binary, 'batch-put', '-', *self.keyspace, '--endpoint', self.net.endpoints()],
+                       input=rows, text=True, check=True, stdout=subprocess.DEVNULL)
+
+    def drill(self):
+        """With features on, plays a large snapshot, a crash and a scrub pass. Returns what was wrong."""
+        if not self.features.names:
+            return []
+        drill = Drill(self.binary, self.net.endpoints())
+        try:
+            drill.snapshot()
+            for node in self.nodes.values():
+                node.kill()
+                node.start()
+            drill.verify()
+        except AssertionError as error:
+            return [f'drill: {error}']
+        print(f'drill: passed, with {len(self.watermarks() or ())} regions')
+        return []
+
     def flaws_of_logs(self):
         """Ends all nodes, and reads their logs."""
         flaws = []
         for node in self.nodes.values():
             node.kill()
-            read = sh(self.binary, 'wal', 'verify', '--data', str(node.disk / 'data'), check=False)
+            read = sh(self.binary, 'wal', 'verify', '--data', str(node.disk / 'data'), *self.features.disk_flags,
+                      check=False)
             if read.returncode != 0:
                 flaws.append(f'the log of {node.name}: {read.stdout}{read.stderr}')
         return flaws
 
     def is_served_within(self, seconds):
         """Why a write does not succeed in that time, or nothing."""
-        put = sh(self.binary, 'put', 'after', 'all', '--endpoint', self.net.endpoints(),
+        put = sh(self.binary, 'put', 'after', 'all', *self.keyspace, '--endpoint', self.net.endpoints(),
                  '--timeout-ms', str(seconds * 1000), check=False)
         return [] if put.returncode == 0 else [f'no write succeeds within {seconds} s of the last fault: {put.stderr}']
 
@@ -244,6 +277,8 @@ def parser_of(description):
     """The options that all programs here have."""
     parser = argparse.ArgumentParser(description=description.split('\n', 1)[0])
     parser.add_argument('--seed', type=int, default=random.randrange(1 << 31))
+    parser.add_argument('--features', default=os.environ.get('RUTILE_TEST_FEATURES', ''),
+                        help=f'all, or some of {",".join(features.NAMES)}')
     parser.add_argument('--binary', type=pathlib.Path, default=ROOT / 'build/release/src/cmd/rutile')
     parser.add_argument('--client', type=pathlib.Path, default=ROOT / 'build/release/tests/chaos/chaos_client')
     return parser

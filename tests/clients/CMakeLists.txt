@@ -6,6 +6,7 @@ endfunction()
 
 foreach(suite wire raw txn etcd kill)
   rutile_client_test(clients_${suite} ${suite})
+  rutile_client_test(features_clients_${suite} --features all ${suite})
 endforeach()
 # This suite checks how soon writes resume after a failover, so it needs the machine to itself.
-set_tests_properties(clients_kill PROPERTIES RUN_SERIAL TRUE)
+set_tests_properties(clients_kill features_clients_kill PROPERTIES RUN_SERIAL TRUE)

@@ -1,10 +1,15 @@
-# Real processes on loopback. Each file is a test of its own, so that they run in parallel.
+# Real processes on loopback. Each file is a test of its own, so that they run in parallel. It runs
+# once with default settings and once with all features on.
 file(GLOB modules CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} test_*.py)
 foreach(file IN LISTS modules)
   string(REGEX REPLACE "^test_(.*)\\.py$" "\\1" name ${file})
-  add_test(NAME cluster_${name}
-           COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/run.py $<TARGET_FILE:rutile> test_${name})
-  set_tests_properties(cluster_${name} PROPERTIES SKIP_RETURN_CODE 77)
+  foreach(test cluster_${name} features_cluster_${name})
+    add_test(NAME ${test}
+             COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/run.py $<TARGET_FILE:rutile> test_${name})
+    # Some files use fixed ports, so the two runs of a file must not overlap.
+    set_tests_properties(${test} PROPERTIES SKIP_RETURN_CODE 77 RESOURCE_LOCK ${file})
+  endforeach()
+  set_tests_properties(features_cluster_${name} PROPERTIES ENVIRONMENT RUTILE_TEST_FEATURES=all)
 endforeach()
 
 # Data directories that earlier releases wrote.

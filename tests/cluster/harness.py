@@ -15,11 +15,18 @@ import tempfile
 import time
 import unittest
 import urllib.request
+from unittest import mock
+
+import features
 
 # Of anything that must happen: no test asserts how fast a machine is.
 PATIENCE_SECONDS = 120
 
 binary = os.environ.get('RUTILE', 'build/release/src/cmd/rutile')
+
+# The features of the test that is running. Nodes and commands get their flags from here.
+enabled = features.Features()
+KEY_COMMANDS = ('put', 'get', 'delete', 'delete-range', 'scan', 'batch-put', 'cas', 'txn')
 
 _port_reservations = []
 
@@ -54,13 +61,28 @@ def wait_until(what, condition):
         time.sleep(0.05)
 
 
+def command(*arguments):
+    """Returns the command line for `rutile ARGUMENTS...`, with the flags that the enabled features require."""
+    extra = []
+    if arguments[:1] == ('serve',):
+        return [binary, 'serve', *enabled.node_flags, *arguments[1:]]
+    if arguments[:1] == ('wal',):
+        extra = enabled.disk_flags
+    elif arguments[:1] == ('gc',) and 'keyspaces' in enabled.names:
+        extra = ['--api-version', 'v2']
+    elif arguments and arguments[0] in KEY_COMMANDS or {'--key', 'split'} & set(arguments):
+        extra = features.keyspace_flags(enabled.names)
+    end = arguments.index('--') if '--' in arguments else len(arguments)
+    return [binary, *arguments[:end], *extra, *arguments[end:]]
+
+
 def run(*arguments, at=None, stdin='', timeout=PATIENCE_SECONDS):
     """One command; `at` is the endpoints it talks to."""
     environment = dict(os.environ)
     environment.pop('RUTILE_ENDPOINTS', None)
     if at is not None:
         environment['RUTILE_ENDPOINTS'] = at
-    return subprocess.run([binary, *arguments], capture_output=True, text=True, env=environment,
+    return subprocess.run(command(*arguments), capture_output=True, text=True, env=environment,
                           input=stdin, timeout=timeout)
 
 
@@ -111,7 +133,7 @@ class Node:
         with open(self.log, 'wb') as log:
             self.process = subprocess.Popen(
                 [self.program or binary, 'serve', '--name', self.name, '--data', self.directory,
-                 '--listen', self.listen, *self.flags],
+                 '--listen', self.listen, *enabled.node_flags, *self.flags],
                 stdin=subprocess.DEVNULL, stdout=log, stderr=log, preexec_fn=self._limit_files)
         return self
 
@@ -166,6 +188,17 @@ class ClusterTest(unittest.TestCase):
         scratch = tempfile.TemporaryDirectory(prefix='rutile-cluster-test-')
         self.addCleanup(scratch.cleanup)
         self.scratch = scratch.name
+        self._enable_features()
+
+    def _enable_features(self):
+        names = features.selected()
+        for owner in (self, getattr(self, self._testMethodName, None)):
+            names -= getattr(owner, 'features_off', set())
+        keys = tempfile.TemporaryDirectory(prefix='rutile-cluster-keys-')
+        self.addCleanup(keys.cleanup)
+        chosen = features.Features(names, keys.name)
+        self.enterContext(mock.patch.dict(globals(), enabled=chosen))
+        self.enterContext(mock.patch.dict(os.environ, chosen.environment, RUTILE_TEST_FEATURES=','.join(names)))
 
     def path(self, name):
         return os.path.join(self.scratch, name)

@@ -2,11 +2,13 @@
 import pathlib
 
 from certificates import TlsTest
+from features import without
 from harness import endpoints, free_port, page, run, wait_until
 
 DENIED = 'access denied'
 
 
+@without('access')
 class Access(TlsTest):
     def setUp(self):
         super().setUp()
@@ -27,6 +29,7 @@ class Access(TlsTest):
     def assert_denied(self, *words, stdin='', why=DENIED):
         self.assert_error(run(*words, at=self.at, stdin=stdin), 1, DENIED, why)
 
+    @without('keyspaces', 'tls')  # It tests callers without any identity, and grants outside keyspaces.
     def test_users_have_the_rights_of_their_roles_on_all_nodes(self):
         nodes = self.serving_cluster(*self.guarded)
         self.at = endpoints(nodes)
@@ -60,6 +63,7 @@ class Access(TlsTest):
         self.administer('access', 'remove-user', 'reader')
         self.assert_denied('get', 'pay/1', *reader)
 
+    @without('keyspaces')
     def test_rights_to_a_keyspace(self):
         self.at = self.serving('data', '--api-version', 'v2', *self.guarded).address
         for name in ('shop', 'bank'):
@@ -71,6 +75,7 @@ class Access(TlsTest):
         self.assert_denied('get', 'k', '--keyspace', 'bank', *tenant)
         self.assert_denied('keyspace', 'create', 'more', *tenant)
 
+    @without('tls')
     def test_users_are_known_by_their_certificates(self):
         ca = ('--tls-ca', self.authority('ours'))
         self.at = self.serving('data', *self.certificate('node', 'ours'), *ca, *self.guarded).address
@@ -91,6 +96,7 @@ class Access(TlsTest):
         self.administer('put', 'k', 'v')
         self.assert_ok(run('get', 'k', *self.root, at=joined.address), 'v\n')
 
+    @without('keyspaces', 'tls')  # It tests callers without any identity.
     def test_a_cluster_that_serves_is_audited_and_then_closed(self):
         audit, port = pathlib.Path(self.path('audit')), free_port()
         node = self.serving('data', '--secret-file', self.secret, '--audit-log', str(audit),

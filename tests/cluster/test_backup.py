@@ -11,6 +11,7 @@ import unittest.mock
 
 import harness
 import wire
+from features import without
 from harness import ClusterTest, endpoints, free_port, run, wait_until
 
 RCLONE = shutil.which('rclone', path=str(pathlib.Path(__file__).resolve().parents[2] / 'build/s3/bin'))
@@ -88,6 +89,7 @@ class BackupTest(ClusterTest):
 
 
 class Backups(BackupTest):
+    @without('tiny-regions')
     def test_all_keys_come_back_in_a_cluster_of_another_shape(self):
         at = endpoints(self.serving_cluster())
         self.commit(at, f'put t1 one\nput t2 {"long" * 500}\nput gone soon\n')
@@ -202,6 +204,7 @@ class Backups(BackupTest):
         self.assertEqual(self.txn_keys(at), 'old/t\t4\nshop/t\t4\ntill\t5\n')
         self.assertEqual(self.raw_keys(self.restored('--start', 'shop/b', '--end', 'shoq')), 'shop/b\t2\n')
 
+    @without('keyspaces')
     def test_keyspaces_come_back_by_their_names(self):
         v2 = ('--api-version', 'v2')
         at = self.serving('data', *v2).address
@@ -291,6 +294,7 @@ class Bucket(BackupTest):
         self.addCleanup(variables.stop)
         self.folder = 's3://bucket/our-cluster/2026'
 
+    @without('tiny-regions')  # It counts the backup's files.
     def test_there_and_back(self):
         at = self.serving().address
         self.put(at, rows('row', 3200))

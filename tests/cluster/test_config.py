@@ -4,6 +4,7 @@ import os
 import pathlib
 import re
 
+from features import without
 from harness import ClusterTest, endpoints, free_port, page, run, wait_until
 
 MANUAL = pathlib.Path(__file__).resolve().parents[2] / 'docs/operations/configuration.md'
@@ -50,6 +51,7 @@ class Config(ClusterTest):
         self.assert_ok(run('config', 'unset', 'max-value-bytes', at=at))
         self.assertEqual(self.shown(at, 'max-value-bytes')['n2']['origin'], 'default')
 
+    @without('tiny-regions')
     def test_regions_follow_a_new_size_without_a_restart(self):
         node = self.serving()
         self.assert_ok(run('config', 'set', 'region-bytes', '300000', at=node.address))

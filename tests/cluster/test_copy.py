@@ -23,7 +23,7 @@ def saved(text):
 class Copies(ClusterTest):
     def command(self, *arguments, at, stdin=b'', stdout=subprocess.PIPE):
         """As run(), of bytes."""
-        return subprocess.run([harness.binary, *arguments], input=stdin, stdout=stdout, stderr=subprocess.PIPE,
+        return subprocess.run(harness.command(*arguments), input=stdin, stdout=stdout, stderr=subprocess.PIPE,
                               env={**os.environ, 'RUTILE_ENDPOINTS': at}, timeout=harness.PATIENCE_SECONDS,
                               check=False)
 

@@ -7,6 +7,7 @@ import pathlib
 import sys
 import tarfile
 
+from features import without
 from harness import ClusterTest, run
 
 EARLIER = pathlib.Path(__file__).parent / 'earlier'
@@ -41,6 +42,7 @@ def write(at, flags, backups=None):
         ok('backup', 'archive', backups, '--once')
 
 
+@without('keyspaces', 'encryption')  # The old directories decide these.
 class Earlier(ClusterTest):
     def test_directories_open_whole(self):
         found = sorted(EARLIER.glob('*/*.tar.xz'))

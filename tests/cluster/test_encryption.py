@@ -3,6 +3,7 @@ import os
 import pathlib
 import random
 
+from features import without
 from harness import ClusterTest, endpoints, run, wait_until
 
 FIRST, SECOND = '1a' * 32, '2b' * 32
@@ -20,6 +21,7 @@ def telling_files(node):
             if path.is_file() and MARK.encode() in path.read_bytes()]
 
 
+@without('encryption')
 class Encryption(ClusterTest):
     def setUp(self):
         super().setUp()

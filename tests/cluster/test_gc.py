@@ -3,6 +3,7 @@ import re
 import urllib.request
 
 import wire
+from features import without
 from harness import ClusterTest, endpoints, free_port, run, wait_until
 
 NEVER = 2**63 - 1
@@ -48,6 +49,7 @@ class Rounds(ClusterTest):
             return outcome if outcome[0] >= timestamp else None
         return wait_until(f'a safe point of {timestamp}', above)
 
+    @without('keyspaces')  # It builds API V1 requests by hand.
     def test_locks_of_a_dead_client_are_resolved_first(self):
         # Nodes go by a new safe point after twice the life of versions.
         at = self.serving('data', '--gc-life-ms', '1000').address
@@ -66,6 +68,7 @@ class Rounds(ClusterTest):
         # It never goes back, whatever is asked for.
         self.assertEqual(self.round(at, life_ms=600_000), (safe_point, False, None, 0, 0))
 
+    @without('keyspaces')  # It builds API V1 requests by hand.
     def test_a_transaction_that_lives_holds_it_back(self):
         at = self.serving().address
         start = self.begun(at)
@@ -90,6 +93,7 @@ class Rounds(ClusterTest):
         wish(0)
         self.assertEqual(self.round(at)[1:3], (True, None))
 
+    @without('keyspaces')  # It builds API V1 requests by hand.
     def test_nodes_make_rounds_by_themselves(self):
         nodes = self.cluster('--gc-interval-ms', '200', '--gc-life-ms', '1000')
         pages = {}

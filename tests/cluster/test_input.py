@@ -1,8 +1,10 @@
 """Keys, values, ranges and commands that are wrong: what is said, and that nothing is lost."""
+from features import without
 from harness import ClusterTest, free_port, run
 
 
 class KeysAndValues(ClusterTest):
+    @without('keyspaces')  # The keyspace prefix counts toward a key's length.
     def test_limits_are_configuration_and_their_violation_changes_nothing(self):
         node = self.serving('data', '--max-key-bytes', '100', '--max-value-bytes', '1000')
         at = node.address
@@ -144,6 +146,7 @@ class Commands(ClusterTest):
         self.assert_error(run('batch-put', at=at, stdin='a 1\nlonely\n'), 2, '-:2', 'expected a key')
         self.assert_ok(run('scan', at=at), '')
 
+    @without('keyspaces')  # The keyspace lookup would fail first, with another message.
     def test_nobody_at_the_endpoint(self):
         nobody = f'127.0.0.1:{free_port()}'
         self.assert_error(run('get', 'k', '--timeout-ms', '500', at=nobody), 3,

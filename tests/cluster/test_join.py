@@ -5,6 +5,7 @@ import subprocess
 import time
 
 import harness
+from features import without
 from harness import ClusterTest, endpoints, run, wait_until
 from wire import call, fields, message
 
@@ -76,6 +77,7 @@ class Join(ClusterTest):
         """What a node is told that must not join."""
         return self.refused('--join', self.nodes[0].address, *flags, data=data)
 
+    @without('keyspaces')
     def test_who_cannot_join_is_told_why(self):
         self.start()
         self.assert_error(self.refusal('--name', 'n2'), 1, 'the cluster has a node n2', '--name')
@@ -126,6 +128,7 @@ class Join(ClusterTest):
         first.kill()
         self.assert_ok(run('get', 'hello', at=endpoints(nodes[1:])), 'world\n')
 
+    @without('tls', 'access', 'keyspaces')  # `rutile bench` supports none of these.
     def test_a_rolling_restart_shows_clients_no_error(self):
         self.start()
         load = subprocess.Popen([harness.binary, 'bench', '--endpoint', self.at, '--workload', 'mixed', '--rate', '500',

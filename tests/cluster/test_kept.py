@@ -8,6 +8,7 @@ import threading
 import time
 
 import harness
+from features import NAMES, without
 from harness import PATIENCE_SECONDS, ClusterTest, run
 
 
@@ -126,6 +127,7 @@ class Kept(ClusterTest):
         node.start().await_listening()
         self.assert_ok(run('get', 'key', at=node.address), 'value\n')
 
+    @without('tiny-regions')  # It would create thousands of regions.
     def test_on_a_disk_that_it_fills_by_itself(self):
         self.small_disk('800m')
         node = self.serving('disk/data')
@@ -142,6 +144,7 @@ class Kept(ClusterTest):
         self.assertEqual(node.stop(), 0, node.output())
 
 
+@without(*NAMES)  # The playground configures its own nodes.
 class Playground(ClusterTest):
     def start(self):
         process = subprocess.Popen([harness.binary, 'playground', '--nodes', '3', '--dir', self.scratch],

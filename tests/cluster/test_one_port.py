@@ -8,6 +8,7 @@ import unittest
 
 import wire
 from certificates import TlsTest
+from features import without
 from harness import PATIENCE_SECONDS, page, run, wait_until
 
 
@@ -59,6 +60,7 @@ class OnePort(TlsTest):
         self.assert_ok(run('put', 'k', 'v', at=node.address))
 
     @unittest.skipUnless(shutil.which('curl'), 'there is no curl')
+    @without('tls', 'access')
     def test_with_tls_and_access_control_it_is_for_users_in_both_versions_of_http(self):
         ca = self.authority('ours')
         root = ('--token-file', self.file('secret', 'the-secret-of-this-cluster\n'))

@@ -2,6 +2,7 @@
 import pathlib
 import sys
 
+from features import without
 from harness import ClusterTest, free_port, run, wait_until
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / 'sim'))
@@ -12,6 +13,7 @@ ROWS = "return [...document.querySelectorAll('#replicas tr')].slice(1).map((row)
 
 
 class Page(ClusterTest):
+    @without('keyspaces')  # It compares region boundaries with plain keys.
     def test_a_region_is_found_by_its_key(self):
         if not browser.find():
             self.skipTest('no browser: scripts/install-deps --browser')

@@ -11,6 +11,7 @@ import subprocess
 import sys
 
 import harness
+from features import NAMES, without
 from harness import ClusterTest, run, wait_until
 
 FOLDER = pathlib.Path(__file__).resolve().parents[2] / 'packaging/container'
@@ -23,6 +24,7 @@ def address_of(ordinal):
     return f'127.0.1.{ordinal + 1}'
 
 
+@without(*NAMES)  # The pods' script configures the nodes.
 class Pods(ClusterTest):
     def start(self, ordinal):
         fields = {'metadata.name': f'rutile-{ordinal}', 'status.podIP': address_of(ordinal), 'metadata.namespace': 'test'}

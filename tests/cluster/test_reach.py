@@ -1,6 +1,7 @@
 """Any node's address is enough, and one that is silent costs a command little of its time."""
 import signal
 
+from features import without
 from harness import ClusterTest, endpoints, run
 
 
@@ -18,6 +19,7 @@ class Reach(ClusterTest):
         self.assert_ok(run('put', 'k', 'v', '--timeout-ms', '30000', at=endpoints(nodes)))
         return nodes
 
+    @without('keyspaces')
     def test_the_address_of_any_one_node_does_for_everything(self):
         nodes = self.start('--api-version', 'v2')
         self.assert_ok(run('keyspace', 'create', 'k1', '--timeout-ms', '30000', at=endpoints(nodes)))

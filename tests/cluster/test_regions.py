@@ -4,6 +4,7 @@ import subprocess
 
 import harness
 import wire
+from features import without
 from harness import ClusterTest, endpoints, run, wait_until
 
 MANY = 25
@@ -17,6 +18,7 @@ class Regions(ClusterTest):
     def split(self, region, key):
         return run('region', 'split', str(region), '--at', key, at=self.at)
 
+    @without('keyspaces')  # It compares region boundaries with plain keys.
     def test_the_status_of_many_is_short(self):
         self.assertIn('keys ', run('status', at=self.at).stdout)
         for i in range(MANY):
@@ -42,6 +44,7 @@ class Regions(ClusterTest):
         self.assert_error(self.split(2, ''), 2, 'is empty')
         self.assert_error(self.split(1, 'm'), 1, 'no keys of users')
 
+    @without('tiny-regions')
     def test_a_region_that_grows_is_cut_by_itself(self):
         small = self.serving('small', '--region-bytes', '300000')
         rows = ''.join(f'row{i:05}\t{i:0500}\n' for i in range(3000))
@@ -75,6 +78,7 @@ class Regions(ClusterTest):
             node.start().await_listening()
         wait_until('one region after a crash', is_one)
 
+    @without('tls', 'access', 'keyspaces')  # `rutile bench` supports none of these.
     def test_a_hot_key_is_named(self):
         self.assertIn('no range was busy', self.assert_ok(run('status', '--hot', at=self.at)).stdout)
         load = subprocess.Popen([harness.binary, 'bench', '--endpoint', self.at, '--workload', 'mixed', '--keys', '1',

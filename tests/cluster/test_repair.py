@@ -2,11 +2,13 @@
 import glob
 import os
 
+from features import without
 from harness import ClusterTest, endpoints, run, wait_until
 
 VALUE = 'worth-keeping-5-'
 
 
+@without('encryption')  # It searches the log files for a value.
 class Repair(ClusterTest):
     def damage(self, node):
         """One bit of the value, where its log has it last."""

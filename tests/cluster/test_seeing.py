@@ -6,6 +6,7 @@ import subprocess
 import tarfile
 
 import harness
+from features import without
 from harness import ClusterTest, endpoints, free_port, page, run, wait_until
 
 
@@ -29,6 +30,7 @@ class Seeing(ClusterTest):
         self.assertRegex(line, r'slow request.*call=RawPut.*region=2')
         self.assertNotIn('private', leader.output())
 
+    @without('tls', 'access', 'keyspaces')  # `rutile bench` supports none of these.
     def test_profiles_come_over_http(self):
         port = free_port()
         node = self.serving('data', '--status-listen', f'127.0.0.1:{port}')

@@ -20,7 +20,7 @@ class Terminal:
         self.ours, theirs = pty.openpty()
         environment = {**os.environ, 'HOME': home, 'TERM': 'xterm', 'RUTILE_ENDPOINTS': at}
         environment.pop('RUTILE_HISTORY', None)
-        self.process = subprocess.Popen([harness.binary, 'txn', *flags], stdin=theirs, stdout=theirs,
+        self.process = subprocess.Popen(harness.command('txn', *flags), stdin=theirs, stdout=theirs,
                                         stderr=theirs, env=environment, start_new_session=True,
                                         preexec_fn=lambda: fcntl.ioctl(0, termios.TIOCSCTTY, 0))
         self.theirs = theirs

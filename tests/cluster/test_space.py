@@ -2,6 +2,7 @@
 import time
 
 import wire
+from features import without
 from harness import ClusterTest
 
 REGION = 2
@@ -9,6 +10,7 @@ DISK_FULL, NOT_ALLOWED, ALLOWED = 15, 0, 1  # Of errorpb.Error; of kvrpcpb.DiskF
 DELETE = 1
 
 
+@without('keyspaces')  # It builds API V1 requests by hand.
 class FullDisk(ClusterTest):
     def ask(self, method, *fields, allowed=NOT_ALLOWED):
         """Why the region refuses the call: fields of errorpb.Error, without its message."""

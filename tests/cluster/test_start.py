@@ -2,6 +2,7 @@
 import os
 import socket
 
+from features import without
 from harness import ClusterTest, free_port, run, with_identity_format
 
 
@@ -77,6 +78,7 @@ class Flags(ClusterTest):
                           '--name n9', 'no node of that name')
         self.assertFalse(os.path.exists(self.path('data')), 'a refused start left a directory')
 
+    @without('keyspaces')
     def test_api_versions(self):
         self.assert_error(self.refused('--api-version', 'v3'), 2, '--api-version', 'v1 and v2')
         self.assert_error(run('playground', '--api-version', '2'), 2, '--api-version', 'v1 and v2')
@@ -130,6 +132,7 @@ class Configuration(ClusterTest):
                     file.write(content.replace(b'5', b'x'))
                 self.assert_error(run('serve', '--config', self.path('rutile.toml'), '--check-config'), 2, ':3:')
 
+    @without('keyspaces')  # The keyspace prefix counts toward a key's length.
     def test_the_command_line_wins(self):
         path = self.config('max-key-bytes = 5\nmax-value-bytes = 5\n')
         checked = self.assert_ok(run('serve', '--config', path, '--check-config'))
@@ -207,6 +210,7 @@ class Directories(ClusterTest):
                                   'belongs to cluster', '--cluster', 'token')
         first.start().await_listening()
 
+    @without('keyspaces')  # It edits an IDENTITY file of the first format.
     def test_of_a_newer_format_or_damaged(self):
         node = self.stopped_node()
         path = os.path.join(node.directory, 'IDENTITY')

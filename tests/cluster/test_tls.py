@@ -4,9 +4,11 @@ import socket
 import ssl
 
 from certificates import TlsTest
+from features import without
 from harness import endpoints, run, wait_until
 
 
+@without('tls')
 class Tls(TlsTest):
     def test_a_node_with_other_settings_does_not_join(self):
         ca = ['--tls-ca', self.authority('ours')]

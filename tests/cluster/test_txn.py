@@ -3,6 +3,7 @@ import re
 import subprocess
 
 import harness
+from features import without
 from harness import ClusterTest, endpoints, run
 
 
@@ -45,7 +46,7 @@ class Shell(ClusterTest):
     def test_who_waits_for_a_lock_is_told_for_whose(self):
         at = self.serving().address
         self.assert_ok(self.script('put k v', at=at))
-        holder = subprocess.Popen([harness.binary, 'txn', '--endpoint', at], stdin=subprocess.PIPE,
+        holder = subprocess.Popen(harness.command('txn', '--endpoint', at), stdin=subprocess.PIPE,
                                   stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True)
         self.addCleanup(holder.stdout.close)
         self.addCleanup(holder.wait)
@@ -71,6 +72,7 @@ class Shell(ClusterTest):
         self.assert_ok(self.script('delete k', 'insert k w', at=at))
         self.assert_ok(self.script('get k', at=at), 'w\n')
 
+    @without('keyspaces')
     def test_transactions_of_a_keyspace(self):
         at = self.serving('data', '--api-version', 'v2').address
         self.assert_ok(run('keyspace', 'create', 'a', at=at), 'keyspace a has id 1\n')
@@ -87,6 +89,7 @@ class Shell(ClusterTest):
                           'keyspace does not exist: b')
         self.assert_error(self.script('get k', at=at), 2, 'ApiVersionNotMatched', '--keyspace')
 
+    @without('keyspaces')
     def test_regions_are_cut_only_where_clients_can_read_it(self):
         at = self.serving('data', '--api-version', 'v2').address
         self.assert_ok(run('keyspace', 'create', 'a', at=at))
@@ -128,5 +131,6 @@ class Shell(ClusterTest):
         result = self.script(r'get a\x00b', at=at, flags=('--format', 'escaped'))
         self.assert_ok(result, '\\xff\n')
 
+    @without('keyspaces')  # The keyspace lookup would fail first, with another message.
     def test_without_a_server(self):
         self.assert_error(run('txn', '--timeout-ms', '500', at='127.0.0.1:1', stdin='begin\n'), 3, 'unavailable')

@@ -5,6 +5,7 @@ import pathlib
 import threading
 import unittest
 
+from features import without
 from harness import ClusterTest, endpoints, run, wait_until
 
 RELEASED = pathlib.Path(__file__).resolve().parents[3] / 'shared/compat/dc8d473/rutile.xz'
@@ -39,6 +40,7 @@ class Writer(threading.Thread):
 
 
 @unittest.skipUnless(RELEASED.exists(), '../shared/compat is missing')
+@without('encryption', 'access', 'tiny-regions')  # The first release lacks these.
 class Upgrade(ClusterTest):
     def setUp(self):
         super().setUp()

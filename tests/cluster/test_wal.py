@@ -4,6 +4,7 @@ import os
 import signal
 import subprocess
 
+from features import without
 from harness import ClusterTest, run
 
 
@@ -30,7 +31,7 @@ class WalTools(ClusterTest):
         for line in self.assert_ok(self.wal('dump', '--json', '--payload')).stdout.splitlines():
             record = json.loads(line)
             for entry in record.get('entries', ()):
-                if b'key-3'.hex() in entry['hex']:
+                if b'value-3'.hex() in entry['hex']:
                     return record['region'], record
         self.fail('no record holds the key')
 
@@ -88,6 +89,7 @@ class WalTools(ClusterTest):
         with open(os.path.join(self.data, 'LOCK'), 'rb') as lock:
             self.assertEqual(lock.read(), holder)
 
+    @without('encryption')  # It changes bytes at file offsets.
     def test_damage(self):
         _, record = self.stopped().region_of_keys()
         path = os.path.join(self.data, record['file'])

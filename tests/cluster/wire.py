@@ -1,7 +1,9 @@
 """Unary calls of gRPC by hand, for what no command of the program does: what a client leaves behind
 that dies in the middle. Just enough of HTTP/2, and of the encoding of messages.
 """
+import os
 import socket
+import ssl
 import struct
 
 from harness import wait_until
@@ -29,12 +31,31 @@ def fields(encoded):
     return found
 
 
+def connect(address, timeout):
+    """Opens a connection for HTTP/2, with TLS if the environment names certificates."""
+    host, port = address.rsplit(':', 1)
+    connection = socket.create_connection((host, int(port)), timeout=timeout)
+    if 'RUTILE_TLS_CA' not in os.environ:
+        return connection
+    context = ssl.create_default_context(cafile=os.environ['RUTILE_TLS_CA'])
+    context.load_cert_chain(os.environ['RUTILE_TLS_CERT'], os.environ['RUTILE_TLS_KEY'])
+    context.set_alpn_protocols(['h2'])
+    return context.wrap_socket(connection, server_hostname=host)
+
+
+def credentials():
+    """Returns the headers that carry the environment's token, if it has one."""
+    if 'RUTILE_TOKEN_FILE' not in os.environ:
+        return ()
+    with open(os.environ['RUTILE_TOKEN_FILE'], encoding='ascii') as file:
+        return (('authorization', f'Bearer {file.read().strip()}'),)
+
+
 def call(address, method, request, timeout=20):
     """The encoded answer of '/package.Service/Method'; b'' where there is none."""
-    host, port = address.rsplit(':', 1)
-    with socket.create_connection((host, int(port)), timeout=timeout) as connection:
+    with connect(address, timeout) as connection:
         headers = ((':method', 'POST'), (':scheme', 'http'), (':path', method), (':authority', address),
-                   ('te', 'trailers'), ('content-type', 'application/grpc'))
+                   ('te', 'trailers'), ('content-type', 'application/grpc'), *credentials())
         connection.sendall(b'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n' + _frame(_SETTINGS, 0, 0, b'')
                            + _frame(_HEADERS, _END_HEADERS, 1, b''.join(_literal(*header) for header in headers))
                            + _data_frames(struct.pack('>BI', 0, len(request)) + request))
@@ -51,10 +72,19 @@ def call(address, method, request, timeout=20):
                 return body[5:]
 
 
+def stored(key):
+    """Returns a raw key as region boundaries have it: with keyspaces, prefixed and in memcomparable form."""
+    if os.environ.get('RUTILE_API_VERSION') != 'v2':
+        return key.encode()
+    data = b'r\0\0\0' + key.encode()
+    groups = [data[at:at + 8] for at in range(0, len(data) + 1, 8)]
+    return b''.join(group.ljust(8, b'\0') + bytes([0xF7 + len(group)]) for group in groups)
+
+
 def split_at(address, keys):
     """Cuts regions at these keys, which are text."""
     for first in range(0, len(keys), 1000):
-        request = message(*[(2, key.encode()) for key in keys[first:first + 1000]])
+        request = message(*[(2, stored(key)) for key in keys[first:first + 1000]])
         wait_until('a split', lambda: fields(call(address, '/pdpb.PD/SplitRegions', request)).get(2) == [100])
 
 

@@ -28,8 +28,12 @@ func open(t testing.TB, endpoints ...string) *clientv3.Client {
 	if len(endpoints) == 0 {
 		endpoints = servers.Endpoints()
 	}
+	tls, err := cluster.ClientTLS()
+	if err != nil {
+		t.Fatal(err)
+	}
 	client, err := clientv3.New(clientv3.Config{
-		Endpoints: endpoints, DialTimeout: 5 * time.Second, Logger: zap.NewNop()})
+		Endpoints: endpoints, TLS: tls, DialTimeout: 5 * time.Second, Logger: zap.NewNop()})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -80,13 +80,8 @@ func Start(ctx context.Context, binary string) (*Cluster, error) {
 		return nil, err
 	}
 	c := &Cluster{binary: binary, dir: dir, API: apiVersion()}
-	if c.IsSecure() {
-		if c.flags, err = secure(dir); err != nil {
-			return nil, err
-		}
-	}
-	if size := os.Getenv("RUTILE_TEST_REGION_BYTES"); size != "" {
-		c.flags = append(c.flags, "--region-bytes", size)
+	if err := c.enableFeatures(); err != nil {
+		return nil, err
 	}
 	if os.Getenv(splitsFlag) != "" {
 		c.flags = append(c.flags, "--merge-after-seconds", "1")
@@ -106,7 +101,7 @@ func Start(ctx context.Context, binary string) (*Cluster, error) {
 			return nil, err
 		}
 	}
-	if c.IsSecure() {
+	if c.HasAccessControl() {
 		err = c.admitClients(ctx)
 	}
 	if err == nil {
@@ -138,8 +133,7 @@ func (c *Cluster) HasKeyspaces() bool { return c.API == kvrpcpb.APIVersion_V2 }
 // ARG...`. It returns what was printed.
 func (c *Cluster) Run(ctx context.Context, args ...string) (string, error) {
 	cmd := exec.CommandContext(ctx, c.binary, args...)
-	cmd.Env = append(os.Environ(), "RUTILE_ENDPOINTS="+strings.Join(c.Endpoints(), ","))
-	cmd.Env = append(cmd.Env, c.credentials()...)
+	cmd.Env = c.environment()
 	output, err := cmd.CombinedOutput()
 	return string(output), err
 }

@@ -34,6 +34,12 @@ func Main(m *testing.M, use func(*Cluster)) int {
 	defer c.KillAll()
 	use(c)
 	code := m.Run()
+	if code == 0 {
+		if err := c.Drill(context.Background()); err != nil {
+			fmt.Fprintf(os.Stderr, "--- FAIL: drill: %v\n", err)
+			code = 1
+		}
+	}
 	if err := c.Stop(code != 0); err != nil {
 		fmt.Fprintf(os.Stderr, "--- FAIL: cluster stop: %v\n", err)
 		code = 1

@@ -7,7 +7,7 @@ import (
 )
 
 func TestAUserWorksWithinAPrefixAndNowhereElse(t *testing.T) {
-	if !servers.IsSecure() {
+	if !servers.HasAccessControl() {
 		t.Skip("the cluster has no access control: the suite `tls` runs this")
 	}
 	access := func(words ...string) {

@@ -5,7 +5,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -44,6 +43,9 @@ func run(binary string, command []string) int {
 	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	code := exitCode(cmd.Run())
+	if code == 0 {
+		code = exitCode(c.Drill(ctx))
+	}
 	if err := c.Stop(code != 0); err != nil {
 		fmt.Fprintln(os.Stderr, "with_cluster:", err)
 		code = max(code, 1)
@@ -55,11 +57,11 @@ func run(binary string, command []string) int {
 }
 
 func exitCode(err error) int {
-	var exit *exec.ExitError
+	exit, exited := err.(*exec.ExitError)
 	switch {
 	case err == nil:
 		return 0
-	case errors.As(err, &exit):
+	case exited:
 		return max(exit.ExitCode(), 1)
 	default:
 		fmt.Fprintln(os.Stderr, "with_cluster:", err)

@@ -1,14 +1,13 @@
 package cluster
 
 import (
-	"context"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
+	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
-	"fmt"
 	"math/big"
 	"net"
 	"os"
@@ -20,13 +19,9 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 )
 
-// secureFlag is the variable that makes clusters encrypt connections and disks and control access,
-// and clients use TLS.
-const secureFlag = "RUTILE_TEST_TLS"
-
-// secure makes an authority and certificates for nodes and clients, has clients use theirs, and
-// returns the nodes' flags.
-func secure(dir string) ([]string, error) {
+// enableTLS creates a CA and certificates for nodes and clients, makes clients use theirs, and returns
+// the nodes' flags.
+func enableTLS(dir string) ([]string, error) {
 	authority := &x509.Certificate{
 		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "authority"},
 		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(24 * time.Hour),
@@ -73,47 +68,20 @@ func secure(dir string) ([]string, error) {
 	config.UpdateGlobal(func(conf *config.Config) {
 		conf.Security = config.NewSecurity(path("ca.pem"), path("client.pem"), path("client.key"), nil)
 	})
-	for _, name := range []string{"secret", "disk.key"} {
-		secret := make([]byte, 32)
-		rand.Read(secret)
-		if err := os.WriteFile(path(name), fmt.Appendf(nil, "%x\n", secret), 0o600); err != nil {
-			return nil, err
-		}
-	}
-	return []string{"--tls-ca", path("ca.pem"), "--tls-cert", path("node.pem"), "--tls-key", path("node.key"),
-		"--access-control", "on", "--secret-file", path("secret"), "--encryption-key-file", path("disk.key")}, nil
+	return []string{"--tls-ca", path("ca.pem"), "--tls-cert", path("node.pem"), "--tls-key", path("node.key")}, nil
 }
 
-// IsSecure tells whether clients are the user `client`, with the role `all`.
-func (c *Cluster) IsSecure() bool { return os.Getenv(secureFlag) != "" }
-
-// credentials are the variables with which commands may do everything.
-func (c *Cluster) credentials() []string {
-	if !c.IsSecure() {
-		return nil
-	}
-	return []string{"RUTILE_TLS_CA=" + c.dir + "/ca.pem", "RUTILE_TLS_CERT=" + c.dir + "/node.pem",
-		"RUTILE_TLS_KEY=" + c.dir + "/node.key", "RUTILE_TOKEN_FILE=" + c.dir + "/secret"}
-}
-
-func (c *Cluster) admitClients(ctx context.Context) error {
-	for _, words := range [][]string{{"add-user", "client"}, {"grant", "all", "admin"}, {"assign", "client", "all"}} {
-		if output, err := c.Run(ctx, append([]string{"access"}, words...)...); err != nil {
-			return fmt.Errorf("%w: %s", err, output)
-		}
-	}
-	return nil
+// ClientTLS returns the clients' TLS settings, or nil if the cluster does not use TLS.
+func ClientTLS() (*tls.Config, error) {
+	security := config.GetGlobalConfig().Security
+	return security.ToTLSConfig()
 }
 
 // transport is how connections to the cluster are made.
 func transport() (credentials.TransportCredentials, error) {
-	security := config.GetGlobalConfig().Security
-	if security.ClusterSSLCA == "" {
-		return insecure.NewCredentials(), nil
+	settings, err := ClientTLS()
+	if err != nil || settings == nil {
+		return insecure.NewCredentials(), err
 	}
-	tls, err := security.ToTLSConfig()
-	if err != nil {
-		return nil, err
-	}
-	return credentials.NewTLS(tls), nil
+	return credentials.NewTLS(settings), nil
 }

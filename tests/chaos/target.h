@@ -1,0 +1,40 @@
+#pragma once
+
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "proto/kvrpcpb.pb.h"
+#include "proto/metapb.pb.h"
+#include "rpc/seam/channel.h"
+
+namespace rutile {
+
+// Describes how to talk to the cluster under test: with or without TLS, a token and a keyspace. It
+// reads the environment variables that tests/cluster/features.py sets. Thread-safe.
+class Target {
+ public:
+  Target();
+
+  std::unique_ptr<rpc::Channel> Connect(const std::string& node) const;
+  // Fills in the API version of a request.
+  void Address(kvrpcpb::Context* context) const;
+
+  // All raw keys lie in [first_key(), end_key()). An empty end is unbounded.
+  const std::string& first_key() const { return first_key_; }
+  const std::string& end_key() const { return end_key_; }
+
+  // Asks placement for the region of `key`. Returns nothing if there is no answer.
+  std::optional<metapb::Region> FindRegion(rpc::Channel& channel, const std::string& key) const;
+  // Returns the key at which `region` ends, or an empty string if it is the last region.
+  std::string EndOf(const metapb::Region& region) const;
+
+ private:
+  bool has_keyspaces() const { return !first_key_.empty(); }
+
+  rpc::ChannelOptions options_;
+  std::string first_key_;
+  std::string end_key_;
+};
+
+}  // namespace rutile
