@@ -78,6 +78,8 @@ NeedTable ListNeeds() {
   List(&table, "/etcdserverpb.", kWriteAll,
        {"KV/Put", "KV/DeleteRange", "KV/Txn", "Lease/LeaseGrant", "Lease/LeaseRevoke",
         "Lease/LeaseKeepAlive"});
+  // These are always refused. A denial instead of the refusal would be retried forever.
+  List(&table, "/", kAnyUser, {"backup.Backup/backup", "cdcpb.ChangeData/EventFeedV2"});
   List(&table, "/grpc.health.v1.Health/", {.kind = Kind::kNothing, .is_administration = false},
        {"Check"});
   List(&table, "/rutile.", kReadAll, {"Node/Status", "Node/Cluster"});

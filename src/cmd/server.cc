@@ -44,6 +44,7 @@
 #include "rpc/services/methods.h"
 #include "rpc/services/placement_service.h"
 #include "rpc/services/raw_service.h"
+#include "rpc/services/refused_calls.h"
 #include "rpc/services/resource_groups.h"
 #include "rpc/services/txn_safe_point.h"
 #include "rpc/services/txn_service.h"
@@ -243,6 +244,7 @@ class Server::Parts {
   rpc::ChannelOptions to_nodes_;
   std::unique_ptr<rpc::Guard> guard_;
   rpc::SlowRequests slow_{logger_, clock_};
+  rpc::UnsupportedCalls unsupported_{logger_};
   engine::BlockCache block_cache_{options_.block_cache_bytes};
   std::unique_ptr<NodeSettings> settings_;
   node::ClusterSpec cluster_;
@@ -379,7 +381,7 @@ void Server::Parts::Watch() {
 
 std::string Server::Parts::RenderMetrics() const {
   return log_metrics_.Render() + server_metrics_.Render() + garbage_report_.Render() +
-         guard_->Render() + slow_.Render() +
+         guard_->Render() + slow_.Render() + unsupported_.Render() +
          CertificateWatch::Render(certificates_ == nullptr ? 0 : certificates_->expiry());
 }
 
@@ -576,8 +578,8 @@ void Server::Parts::RegisterStoreCalls(rpc::Methods& methods) {
         node_->splitter().Split(header, std::move(keys), std::move(done));
       });
   store_calls_->Register(&methods);
-  batch_ =
-      std::make_unique<rpc::BatchService>(*raw_, *txn_, *store_calls_, rpc::BatchLimits(), &slow_);
+  batch_ = std::make_unique<rpc::BatchService>(*raw_, *txn_, *store_calls_, rpc::BatchLimits(),
+                                               &slow_, &unsupported_);
   batch_->Register(&methods);
   imports_ = std::make_unique<rpc::ImportService>(node_->store(), *query_executors_.back(), served);
   imports_->Register(&methods);
@@ -586,7 +588,7 @@ void Server::Parts::RegisterStoreCalls(rpc::Methods& methods) {
 Status Server::Parts::Listen(const Process& process) {
   rpc::Methods methods;
   RegisterStoreCalls(methods);
-  rpc::RegisterResourceGroups(&methods);
+  rpc::RegisterResourceGroups(&methods, &unsupported_);
   placement_ = std::make_unique<rpc::PlacementService>(node_->placement(), node_->cluster_clock(),
                                                        certificates_ == nullptr ? "http" : "https");
   placement_->Register(&methods);
@@ -603,12 +605,15 @@ Status Server::Parts::Listen(const Process& process) {
                     &methods);
   transport_->Register(methods);
   rpc::RegisterHealth(methods, [this] { return serving_.load(std::memory_order_relaxed); });
+  // These come after the health check, which must not report their services as serving.
+  rpc::RegisterRefusedCalls(unsupported_, &methods);
 
   rpc::ServerOptions server;
   server.listen = options_.listen;
   if (certificates_ != nullptr) server.tls = certificates_->server();
   server.guard = guard_.get();
   server.slow = &slow_;
+  server.unsupported = &unsupported_;
   plain_http_ = std::make_unique<rpc::PlainHttp>(*node_, *guard_, routes_executor_,
                                                  /*is_encrypted=*/certificates_ != nullptr);
   server.http = plain_http_.get();

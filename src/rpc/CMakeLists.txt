@@ -35,6 +35,7 @@ rutile_library(rpc_services
           services/coprocessor_calls.cc services/import_service.cc services/resource_groups.cc services/slow_requests.cc
           services/store_service.cc services/tso_stream.cc services/txn_errors.cc services/txn_requests.cc
           services/txn_safe_point.cc services/txn_service.cc services/value_stream.cc
+          services/refused_calls.cc services/unsupported_calls.cc
   DEPS base codec env mvcc txn cop store kv placement proto rpc_seam)
 
 rutile_library(rpc
@@ -51,7 +52,7 @@ rutile_test(rpc
           keyspace_calls_test.cc meta_storage_calls_test.cc pd_routes_test.cc placement_service_test.cc safe_point_calls_test.cc
           shared_lock_test.cc store_service_test.cc tso_stream_test.cc txn_assertion_test.cc
           txn_context_test.cc txn_errors_test.cc txn_flashback_test.cc txn_flush_test.cc txn_old_reads_test.cc
-          txn_service_test.cc txn_store_calls_test.cc
+          txn_service_test.cc txn_store_calls_test.cc unsupported_calls_test.cc
   DEPS base env engine client node placement proto rpc
   LIBS ${HTTPLIB})
 

@@ -17,6 +17,7 @@ class Guard;
 class PlainHttp;
 class ServerMetrics;
 class SlowRequests;
+class UnsupportedCalls;
 
 // Of calls that clients send to one node and mean for another, which they cannot reach.
 struct ForwardOptions {
@@ -56,6 +57,7 @@ struct ServerOptions {
   ServerMetrics* metrics = nullptr;
   Guard* guard = nullptr;
   SlowRequests* slow = nullptr;
+  UnsupportedCalls* unsupported = nullptr;
   PlainHttp* http = nullptr;  // Answers requests that are no calls of gRPC.
 };
 

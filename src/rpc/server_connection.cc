@@ -8,10 +8,12 @@
 #include <variant>
 
 #include "base/mutex.h"
+#include "base/printable.h"
 #include "env/posix/posix_clock.h"
 #include "rpc/guard.h"
 #include "rpc/plain_http.h"
 #include "rpc/services/slow_requests.h"
+#include "rpc/services/unsupported_calls.h"
 #include "rpc/wire/grpc_framing.h"
 #include "rpc/wire/h2_sender.h"
 
@@ -239,7 +241,11 @@ class ServerStream final : public H2Stream {
     }
     method_ = shared_.methods.Find(path_);
     if (method_ == nullptr) {
-      return Refuse(Status(Code::kUnimplemented, "the call " + path_ + " is not served"));
+      if (UnsupportedCalls* const unsupported = shared_.options.unsupported) {
+        unsupported->Record(UnsupportedCalls::Protocol::kGrpc, path_);
+      }
+      return Refuse(
+          Status(Code::kUnimplemented, "the call " + Printable(path_) + " is not served"));
     }
     if (const auto* method = std::get_if<Methods::Stream>(method_)) OpenStreamOf(*method);
   }

@@ -1,6 +1,7 @@
 #include "rpc/services/batch_answers.h"
 
 #include <google/protobuf/message.h>
+#include <google/protobuf/unknown_field_set.h>
 
 #include <algorithm>
 #include <utility>
@@ -21,6 +22,22 @@ using AnyField = const google::protobuf::FieldDescriptor*;
 AnyResponse ResponseOf(int command, BatchAnswers::Answer* answer) {
   const AnyField field = answer->GetDescriptor()->FindFieldByNumber(command);
   return field == nullptr ? nullptr : answer->GetReflection()->MutableMessage(answer, field);
+}
+
+// Clients retry a command whose answer is empty. In TiKV's protocol, a response has the field
+// number of its request and carries the region error in its own field 1. So a command can be
+// refused without knowing its type, with the one region error that clients do not retry.
+std::unique_ptr<BatchAnswers::Answer> RefuseUndeclaredCommand(int command) {
+  auto answer = std::make_unique<BatchAnswers::Answer>();
+  if (command == 0) return answer;
+  kvrpcpb::GCResponse response;  // Any response with the region error in field 1 would do.
+  errorpb::Error& error = *response.mutable_region_error();
+  error.set_message("command " + std::to_string(command) + " of BatchCommands is not served");
+  error.mutable_raft_entry_too_large();
+  answer->GetReflection()
+      ->MutableUnknownFields(answer.get())
+      ->AddLengthDelimited(command, response.SerializeAsString());
+  return answer;
 }
 
 }  // namespace
@@ -216,8 +233,9 @@ std::unique_ptr<BatchAnswers::Answer> RefuseForGood(int command, const std::stri
 std::unique_ptr<BatchAnswers::Answer> NotServedHere(int command) {
   BatchAnswers::Answer answer;
   AnyResponse response = ResponseOf(command, &answer);
-  const std::string type = response == nullptr ? "" : response->GetDescriptor()->full_name();
-  return RefuseInWords(command, type + ": this command is not served");
+  if (response == nullptr) return RefuseUndeclaredCommand(command);
+  return RefuseInWords(command,
+                       response->GetDescriptor()->full_name() + ": this command is not served");
 }
 
 std::unique_ptr<BatchAnswers::Answer> RefuseInWords(int command, const std::string& why) {

@@ -117,7 +117,7 @@ class BatchAnswers {
 std::unique_ptr<BatchAnswers::Answer> RefuseForGood(int command, const std::string& why);
 // For any other reason.
 std::unique_ptr<BatchAnswers::Answer> RefuseInWords(int command, const std::string& why);
-// It is not served here.
+// Refuses an unsupported command, even one that proto/tikvpb.proto does not declare.
 std::unique_ptr<BatchAnswers::Answer> NotServedHere(int command);
 
 }  // namespace rutile::rpc

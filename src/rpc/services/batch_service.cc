@@ -1,6 +1,7 @@
 #include "rpc/services/batch_service.h"
 
 #include <google/protobuf/io/coded_stream.h>
+#include <google/protobuf/unknown_field_set.h>
 #include <google/protobuf/wire_format_lite.h>
 
 #include <deque>
@@ -61,17 +62,34 @@ int CommandOf(std::string_view field) {
   return WireFormatLite::GetTagFieldNumber(in.ReadTag());
 }
 
+// Returns the field number of the command in `request`, even if proto/tikvpb.proto does not declare
+// it. Returns 0 if the request is empty.
+int CommandNumber(const BatchCommandsRequest::Request& request) {
+  const google::protobuf::UnknownFieldSet& unknown =
+      request.GetReflection()->GetUnknownFields(request);
+  const int known = static_cast<int>(request.cmd_case());
+  return known != 0 || unknown.empty() ? known : unknown.field(0).number();
+}
+
+// Returns a name such as "/tikvpb.Tikv/BatchCommands/GC". An undeclared command has its number.
+std::string BatchCommandName(int command) {
+  const auto* field = BatchCommandsRequest::Request::descriptor()->FindFieldByNumber(command);
+  return std::string(kBatchCommands) + "/" +
+         (field == nullptr ? std::to_string(command) : field->name());
+}
+
 // Writes are started as soon as they are there. Reads wait until there is room for their answers.
 class BatchStream final : public TypedStreamHandler<BatchCommandsRequest>, public PartTaker {
  public:
   BatchStream(RawService& raw, TxnService& txn, StoreService& store,
               std::shared_ptr<StreamSender> sender, std::shared_ptr<BatchQuotas> quotas,
-              const BatchLimits& limits, SlowRequests* slow)
+              const BatchLimits& limits, SlowRequests* slow, UnsupportedCalls* unsupported)
       : raw_(raw),
         txn_(txn),
         store_(store),
         limits_(limits),
         slow_(slow),
+        unsupported_(unsupported),
         caller_(sender->caller()),
         quotas_(std::move(quotas)),
         answers_(std::make_shared<BatchAnswers>(sender, store, quotas_, limits)),
@@ -150,6 +168,7 @@ class BatchStream final : public TypedStreamHandler<BatchCommandsRequest>, publi
   StoreService& store_;
   const BatchLimits limits_;
   SlowRequests* const slow_;
+  UnsupportedCalls* const unsupported_;
   const std::shared_ptr<const Caller> caller_;
   const std::shared_ptr<BatchQuotas> quotas_;
   const std::shared_ptr<BatchAnswers> answers_;
@@ -250,7 +269,11 @@ void BatchStream::Start(const Request& request, Place place, std::size_t bytes) 
     answer = std::make_unique<BatchAnswer>();
     answer->mutable_empty()->set_test_id(request.empty().test_id());
   } else {
-    answer = NotServedHere(static_cast<int>(request.cmd_case()));
+    const int command = CommandNumber(request);
+    answer = NotServedHere(command);
+    if (unsupported_ != nullptr) {
+      unsupported_->Record(UnsupportedCalls::Protocol::kGrpc, BatchCommandName(command));
+    }
   }
   answers_->Add(place, std::move(answer), charge);
 }
@@ -372,7 +395,7 @@ void BatchService::Register(Methods* methods) {
   methods->HandleStream<BatchCommandsRequest>(
       kBatchCommands, [this](const std::string& /*peer*/, std::shared_ptr<StreamSender> sender) {
         return std::make_unique<BatchStream>(raw_, txn_, store_, std::move(sender), quotas_,
-                                             limits_, slow_);
+                                             limits_, slow_, unsupported_);
       });
 }
 

@@ -8,6 +8,7 @@
 #include "rpc/services/slow_requests.h"
 #include "rpc/services/store_service.h"
 #include "rpc/services/txn_service.h"
+#include "rpc/services/unsupported_calls.h"
 
 namespace rutile::rpc {
 
@@ -15,15 +16,17 @@ namespace rutile::rpc {
 // answers in a message as are there when it is sent. Requests of one stream are independent.
 class BatchService {
  public:
-  // What carries requests out outlives the service, which outlives the server. So does
-  // `slow`, which may be null.
+  // What carries requests out outlives the service, which outlives the server. So do
+  // `slow` and `unsupported`, which may be null.
   BatchService(RawService& raw, TxnService& txn, StoreService& store,
-               const BatchLimits& limits = {}, SlowRequests* slow = nullptr)
+               const BatchLimits& limits = {}, SlowRequests* slow = nullptr,
+               UnsupportedCalls* unsupported = nullptr)
       : raw_(raw),
         txn_(txn),
         store_(store),
         limits_(limits),
         slow_(slow),
+        unsupported_(unsupported),
         quotas_(std::make_shared<BatchQuotas>(limits)) {}
 
   void Register(Methods* methods);
@@ -34,6 +37,7 @@ class BatchService {
   StoreService& store_;
   const BatchLimits limits_;
   SlowRequests* const slow_;
+  UnsupportedCalls* const unsupported_;
   const std::shared_ptr<BatchQuotas> quotas_;  // Shared with the commands under way.
 };
 

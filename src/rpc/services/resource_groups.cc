@@ -55,7 +55,7 @@ class TokenStream final : public TypedStreamHandler<groups::TokenBucketsRequest>
 
 }  // namespace
 
-void RegisterResourceGroups(Methods* methods) {
+void RegisterResourceGroups(Methods* methods, UnsupportedCalls* unsupported) {
   const std::string service = "/resource_manager.ResourceManager/";
   methods->Handle<groups::GetResourceGroupRequest, groups::GetResourceGroupResponse>(
       service + "GetResourceGroup", [](const auto& request, auto* response, Done done) {
@@ -71,16 +71,19 @@ void RegisterResourceGroups(Methods* methods) {
         DescribeDefaultGroup(response->add_groups());
         done();
       });
-  const auto refuse = [](const auto&, auto* response, Done done) {
-    response->mutable_error()->set_message(kOnlyDefault);
-    done();
+  const auto refuse = [unsupported](const std::string& method) {
+    return [unsupported, method](const auto&, auto* response, Done done) {
+      if (unsupported != nullptr) unsupported->Record(UnsupportedCalls::Protocol::kGrpc, method);
+      response->mutable_error()->set_message(kOnlyDefault);
+      done();
+    };
   };
   for (const char* call : {"AddResourceGroup", "ModifyResourceGroup"}) {
     methods->Handle<groups::PutResourceGroupRequest, groups::PutResourceGroupResponse>(
-        service + call, refuse);
+        service + call, refuse(service + call));
   }
   methods->Handle<groups::DeleteResourceGroupRequest, groups::DeleteResourceGroupResponse>(
-      service + "DeleteResourceGroup", refuse);
+      service + "DeleteResourceGroup", refuse(service + "DeleteResourceGroup"));
   methods->HandleStream<groups::TokenBucketsRequest>(
       service + "AcquireTokenBuckets",
       [](const std::string& /*peer*/, std::shared_ptr<StreamSender> sender) {

@@ -1,0 +1,26 @@
+#pragma once
+
+#include <cstddef>
+#include <string>
+#include <string_view>
+
+#include "base/status.h"
+
+namespace rutile {
+
+// The longest node name, zone or label, in bytes. It leaves room for any DNS name.
+inline constexpr std::size_t kMaxLabelBytes = 255;
+
+// Returns `text` in a form that is safe in logs, JSON, protobuf strings and terminals. Valid UTF-8
+// is kept. Each byte of a control character or of an invalid sequence becomes \xNN. A result that
+// would exceed `max_bytes` is truncated at a character boundary and ends in "...".
+//
+// Text that CheckPrintable() accepts is returned unchanged. Requires max_bytes >= 3.
+std::string Printable(std::string_view text, std::size_t max_bytes = kMaxLabelBytes);
+
+// Returns kInvalidArgument unless `text` is valid UTF-8 without control characters and has at most
+// `max_bytes`. The message begins with `what`, such as "--zone".
+Status CheckPrintable(std::string_view what, std::string_view text,
+                      std::size_t max_bytes = kMaxLabelBytes);
+
+}  // namespace rutile

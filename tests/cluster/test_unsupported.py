@@ -1,0 +1,54 @@
+"""Calls that Rutile does not support: their callers stop, and operators see them."""
+from harness import ClusterTest, free_port, page
+from wire import call, fields, message
+
+BACKUP = '/backup.Backup/backup'
+
+
+def dig(encoded, *numbers):
+    """The first value at this path of field numbers."""
+    for number in numbers:
+        encoded = fields(encoded)[number][0]
+    return encoded
+
+
+def messages(stream):
+    """The messages of a streamed answer, which wire.call() returns without its first prefix."""
+    return stream.split(b'\0' + (2 + stream[1]).to_bytes(4, 'big'))
+
+
+class Unsupported(ClusterTest):
+    def test_br_gets_more_errors_than_it_tolerates(self):
+        answers = messages(call(self.serving().address, BACKUP, b''))
+        self.assertGreater(len(answers), 10)
+        for answer in answers:
+            self.assertIn(b'use `rutile backup`', dig(answer, 1, 1))
+
+    def test_a_change_feed_gets_a_compatibility_error(self):
+        event = dig(call(self.serving().address, '/cdcpb.ChangeData/EventFeedV2', message((2, 5), (7, 9))), 1)
+        self.assertEqual((dig(event, 1), dig(event, 7)), (5, 9))
+        self.assertIn(b'does not support change feeds', dig(event, 5, 5, 1))
+
+    def test_an_unknown_command_in_a_batch_is_refused_with_an_error_that_is_not_retried(self):
+        node = self.serving()
+        answer = call(node.address, '/tikvpb.Tikv/BatchCommands', message((1, message((77, b''))), (2, 1)))
+        region_error = fields(dig(answer, 1, 77, 1))
+        self.assertIn(b'command 77', region_error[1][0])
+        self.assertIn(9, region_error, 'raft_entry_too_large')
+        self.assertIn('call=/tikvpb.Tikv/BatchCommands/77', self.stopped_log(node))
+
+    def test_each_method_is_logged_once_and_counted(self):
+        port = free_port()
+        node = self.serving('data', '--status-listen', f'127.0.0.1:{port}')
+        methods = (BACKUP, '/debugpb.Debug/Get', '/resource_manager.ResourceManager/AddResourceGroup')
+        for method in 3 * methods:
+            call(node.address, method, b'')
+        metrics = page(port, '/metrics').decode()
+        log = self.stopped_log(node)
+        for method in methods:
+            self.assertIn(f'rutile_unsupported_calls_total{{protocol="grpc",call="{method}"}} 3\n', metrics)
+            self.assertEqual(log.count(f'call={method}]'), 1)
+
+    def stopped_log(self, node):
+        self.assertEqual(node.stop(), 0)
+        return node.output()
