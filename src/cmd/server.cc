@@ -208,7 +208,8 @@ class Server::Parts {
   // With what has changed while it runs. On the operator's executor, as the next.
   void Reconfigure(const ServerOptions& next);
   void Watch();
-  std::string RenderMetrics() const;  // Beside the node's own.
+  std::string RenderMetrics() const;            // Beside the node's own.
+  node::ProcessStatus DescribeProcess() const;  // Any thread.
   Status ListenForStatus();
   Status FindCluster(const Process& process);
   // They come and go while the node runs.
@@ -385,6 +386,14 @@ std::string Server::Parts::RenderMetrics() const {
          CertificateWatch::Render(certificates_ == nullptr ? 0 : certificates_->expiry());
 }
 
+node::ProcessStatus Server::Parts::DescribeProcess() const {
+  node::ProcessStatus status;
+  for (const auto& [protocol, name, count] : unsupported_.List()) {
+    status.unsupported_calls.push_back({.protocol = protocol, .name = name, .count = count});
+  }
+  return status;
+}
+
 Status Server::Parts::FindCluster(const Process& process) {
   const ClusterFinder finder{.files = files_,
                              .clock = clock_,
@@ -558,7 +567,8 @@ Status Server::Parts::OpenNode(const Process& process) {
                [this](const wal::LogWriter::BatchReport& report) { log_metrics_.OnBatch(report); },
            .requests_so_far = [this] { return server_metrics_.requests(); },
            .on_nodes = [this](const std::vector<placement::Member>& nodes) { TakeNodes(nodes); },
-           .on_removed = [this, on_removed = process.on_removed] { LeaveForGood(on_removed); }}));
+           .on_removed = [this, on_removed = process.on_removed] { LeaveForGood(on_removed); },
+           .process_status = [this] { return DescribeProcess(); }}));
   return {};
 }
 

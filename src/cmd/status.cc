@@ -149,6 +149,27 @@ std::vector<std::string> Complaints(const std::vector<NodeAnswer>& nodes) {
   return complaints;
 }
 
+// Returns what deserves attention but does not make the cluster unhealthy. Nodes of earlier
+// versions report none of it.
+std::vector<std::string> StatusWarnings(const std::vector<NodeAnswer>& nodes) {
+  std::vector<std::string> warnings;
+  std::map<std::string, std::uint64_t> unsupported;
+  for (const NodeAnswer& node : nodes) {
+    if (node.status.is_null()) continue;
+    for (const Json& warning : node.status.value("warnings", Json::array())) {
+      warnings.push_back("node " + node.name + ": " + warning.get<std::string>());
+    }
+    for (const Json& call : node.status.value("unsupported_calls", Json::array())) {
+      unsupported[call["call"].get<std::string>()] += call["count"].get<std::uint64_t>();
+    }
+  }
+  for (const auto& [call, count] : unsupported) {
+    warnings.push_back("unsupported call " + call + " was refused " +
+                       (count == 1 ? "once" : std::to_string(count) + " times"));
+  }
+  return warnings;
+}
+
 void PrintNodes(const std::vector<NodeAnswer>& nodes) {
   for (const NodeAnswer& node : nodes) {
     if (node.status.is_null()) {
@@ -240,8 +261,10 @@ int RunStatus(StatusFlags flags) {
     return client::IsDenial(nodes.status()) ? failed : kExitUnreachable;
   }
   const std::vector<std::string> complaints = Complaints(nodes.value());
+  const std::vector<std::string> warnings = StatusWarnings(nodes.value());
   if (flags.as_json) {
-    Json out = {{"healthy", complaints.empty()}, {"complaints", complaints}};
+    Json out = {
+        {"healthy", complaints.empty()}, {"complaints", complaints}, {"warnings", warnings}};
     out["nodes"] = Json::array();
     for (const NodeAnswer& node : nodes.value()) {
       Json entry = {{"name", node.name}, {"address", node.address}, {"status", node.status}};
@@ -264,6 +287,8 @@ int RunStatus(StatusFlags flags) {
       return kExitUnreachable;
     }
     PrintGarbage(nodes.value());
+    if (!warnings.empty()) std::printf("\nwarnings:\n");
+    for (const std::string& warning : warnings) std::printf("- %s\n", warning.c_str());
     std::printf("\n%s\n", complaints.empty() ? "healthy" : "not healthy:");
     for (const std::string& complaint : complaints) std::printf("- %s\n", complaint.c_str());
   }

@@ -37,7 +37,8 @@ Node::Node(Options options, const Environment& environment)
       cluster_clock_(environment.clock),
       executor_(*environment.executors.background),
       started_(environment.clock.Now()),
-      dead_after_(options_.balance.dead_after) {}
+      dead_after_(options_.balance.dead_after),
+      process_status_(environment.process_status) {}
 
 Node::~Node() {
   if (engine_ != nullptr) engine_->SetFilter(nullptr);
@@ -312,7 +313,8 @@ void Node::CollectStatus(UniqueFunction<void(std::string json)> done, StatusScop
                          .garbage = garbage_->totals(),
                          .filtered = garbage_filter_->dropped(),
                          .hot = load_->Hot(),
-                         .scope = scope}));
+                         .scope = scope,
+                         .process = process_status_()}));
       });
 }
 

@@ -80,6 +80,8 @@ class Node {
     std::function<void()> on_removed = [] {};
     // See store::Store::Observer::of_core.
     std::function<raft::Observer*(RegionId region, PeerId peer)> core_observer = {};
+    // Supplies the process's part of the status. Called on any thread.
+    std::function<ProcessStatus()> process_status = [] { return ProcessStatus(); };
   };
 
   // Recovers what the directory holds. The log gets as many streams as it has executors. Blocking;
@@ -149,6 +151,7 @@ class Node {
   Executor& executor_;  // For what nobody waits for.
   const Instant started_;
   Live<Duration> dead_after_;
+  const std::function<ProcessStatus()> process_status_;
   std::unique_ptr<engine::KvEngine> engine_;
   std::shared_ptr<kv::GarbageFilter> garbage_filter_;
   // Also while no replica of placement's is here: on a node that joins it comes later.

@@ -181,6 +181,12 @@ std::string StatusJson(const StatusParts& parts) {
       {"records_removed", garbage.records},       {"records_looked_at", garbage.looked_at},
       {"records_filtered", parts.filtered},       {"regions_done", garbage.regions},
       {"regions_spared", garbage.spared},         {"regions_given_up", garbage.failures}};
+  json["warnings"] = parts.process.warnings;
+  json["unsupported_calls"] = Json::array();
+  for (const ProcessStatus::UnsupportedCall& call : parts.process.unsupported_calls) {
+    json["unsupported_calls"].push_back(
+        {{"protocol", call.protocol}, {"call", call.name}, {"count", call.count}});
+  }
   json["engine"] = Json::object();
   for (const auto& [name, value] : parts.engine) json["engine"][name] = value;
   return json.dump();

@@ -21,6 +21,18 @@ struct StatusScope {
   RegionId region = {};   // and this one.
 };
 
+// The part of the status that comes from the process around the node. None of it makes the node
+// unhealthy.
+struct ProcessStatus {
+  struct UnsupportedCall {
+    std::string protocol = {};
+    std::string name = {};
+    std::uint64_t count = 0;
+  };
+  std::vector<UnsupportedCall> unsupported_calls = {};
+  std::vector<std::string> warnings = {};  // Each says what is wrong and what to do.
+};
+
 // What the status of a node is made of.
 struct StatusParts {
   const Identity& identity;
@@ -34,6 +46,7 @@ struct StatusParts {
   std::uint64_t filtered = 0;  // Records of transactions that compactions have left out.
   std::vector<HotRange> hot = {};
   StatusScope scope = {};
+  ProcessStatus process = {};
 };
 
 // One JSON object; docs/operations/status.md lists its fields. Keys in escaped form.

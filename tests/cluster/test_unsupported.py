@@ -1,5 +1,7 @@
 """Calls that Rutile does not support: their callers stop, and operators see them."""
-from harness import ClusterTest, free_port, page
+import json
+
+from harness import ClusterTest, free_port, page, run, wait_until
 from wire import call, fields, message
 
 BACKUP = '/backup.Backup/backup'
@@ -48,6 +50,18 @@ class Unsupported(ClusterTest):
         for method in methods:
             self.assertIn(f'rutile_unsupported_calls_total{{protocol="grpc",call="{method}"}} 3\n', metrics)
             self.assertEqual(log.count(f'call={method}]'), 1)
+
+    def test_status_lists_them_and_stays_healthy(self):
+        node = self.serving()
+        for method in ('/debugpb.Debug/Get', '/debugpb.Debug/Get', '/a"b/c'):
+            call(node.address, method, b'')
+        wait_until('health', lambda: run('status', at=node.address).returncode == 0)
+        text = self.assert_ok(run('status', at=node.address)).stdout
+        self.assertIn('- unsupported call /debugpb.Debug/Get was refused 2 times\n', text)
+        status = json.loads(self.assert_ok(run('status', '--json', at=node.address)).stdout)
+        self.assertIn('unsupported call /a"b/c was refused once', status['warnings'])
+        self.assertIn({'protocol': 'grpc', 'call': '/debugpb.Debug/Get', 'count': 2},
+                      status['nodes'][0]['status']['unsupported_calls'])
 
     def stopped_log(self, node):
         self.assertEqual(node.stop(), 0)
