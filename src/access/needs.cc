@@ -64,6 +64,8 @@ NeedTable ListNeeds() {
         "GetStore", "GetAllStores", "GetRegion", "GetPrevRegion", "GetRegionByID", "QueryRegion",
         "ScanRegions", "BatchScanRegions", "GetOperator", "GetGCSafePoint", "GetGCState",
         "GetExternalTimestamp"});
+  List(&table, "/pdpb.PD/", kReadAll, {"LoadGlobalConfig"});
+  List(&table, "/pdpb.PD/", kWriteAll, {"StoreGlobalConfig"});
   List(&table, "/resource_manager.ResourceManager/", kAnyUser,
        {"GetResourceGroup", "ListResourceGroups", "AcquireTokenBuckets"});
   List(&table, "/import_sstpb.ImportSST/", kWriteAll,

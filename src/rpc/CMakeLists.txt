@@ -35,7 +35,7 @@ rutile_library(rpc_services
           services/coprocessor_calls.cc services/import_service.cc services/resource_groups.cc services/slow_requests.cc
           services/store_service.cc services/tso_stream.cc services/txn_errors.cc services/txn_requests.cc
           services/txn_safe_point.cc services/txn_service.cc services/value_stream.cc
-          services/refused_calls.cc services/unsupported_calls.cc
+          services/refused_calls.cc services/unsupported_calls.cc services/global_config_calls.cc
   DEPS base codec env mvcc txn cop store kv placement proto rpc_seam)
 
 rutile_library(rpc

@@ -66,3 +66,20 @@ class Unsupported(ClusterTest):
     def stopped_log(self, node):
         self.assertEqual(node.stop(), 0)
         return node.output()
+
+
+class GlobalConfig(ClusterTest):
+    """TiDB stores these after SET GLOBAL has returned, so they cannot be refused."""
+
+    def test_items_are_stored_loaded_and_deleted(self):
+        at = self.serving().address
+        self.assert_ok(run('put', 'k', 'v', at=at))
+
+        def load(*names):
+            answer = call(at, '/pdpb.PD/LoadGlobalConfig', message(*[(1, name) for name in names]))
+            return [fields(item) for item in fields(answer).get(1, [])]
+        call(at, '/pdpb.PD/StoreGlobalConfig', message((1, message((1, b'source_id'), (2, b'7')))))
+        self.assertEqual(load(b'source_id'), [{1: [b'source_id'], 5: [b'7']}])
+        self.assertEqual(load(), [{1: [b'/global/config/source_id'], 5: [b'7']}])
+        call(at, '/pdpb.PD/StoreGlobalConfig', message((1, message((1, b'source_id'), (4, 1)))))
+        self.assertEqual(dig(load(b'source_id')[0][3][0], 1), 7, 'GLOBAL_CONFIG_NOT_FOUND')

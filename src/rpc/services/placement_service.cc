@@ -8,6 +8,7 @@
 #include "proto/pdpb.pb.h"
 #include "rpc/services/convert.h"
 #include "rpc/services/etcd_service.h"
+#include "rpc/services/global_config_calls.h"
 #include "rpc/services/keyspace_calls.h"
 #include "rpc/services/meta_storage_calls.h"
 #include "rpc/services/placement_call.h"
@@ -160,6 +161,7 @@ void PlacementService::Register(Methods* methods) {
   RegisterEtcdCalls(placement_, clock_, scheme_, methods);
   RegisterKeyspaceCalls(placement_, clock_, methods);
   RegisterMetaStorageCalls(placement_, methods);
+  RegisterGlobalConfigCalls(placement_, methods);
 }
 
 void PlacementService::RegisterMembers(Methods* methods) {

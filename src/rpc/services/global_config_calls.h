@@ -1,0 +1,15 @@
+#pragma once
+
+#include "placement/placement.h"
+#include "rpc/services/methods.h"
+
+namespace rutile::rpc {
+
+// Registers PD's StoreGlobalConfig and LoadGlobalConfig. As in PD, the items are values of the etcd
+// API below a path, which is /global/config/ by default.
+//
+// TiDB stores variables such as tidb_source_id there after SET GLOBAL has returned, so a refusal
+// would never reach the user. `placement` outlives the server.
+void RegisterGlobalConfigCalls(placement::Placement& placement, Methods* methods);
+
+}  // namespace rutile::rpc
