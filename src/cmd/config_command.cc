@@ -6,8 +6,8 @@
 #include <map>
 #include <memory>
 #include <nlohmann/json.hpp>
-#include <optional>
 
+#include "base/printable.h"
 #include "cmd/commands.h"
 #include "cmd/node_status.h"
 #include "cmd/settings.h"
@@ -19,7 +19,7 @@ namespace {
 struct ConfigFlags {
   ClientFlags client = {};
   std::string name = {};
-  std::optional<std::string> value = {};
+  std::string value = {};
   bool as_json = false;
 };
 
@@ -113,13 +113,34 @@ Status ShowSettings(const ConfigFlags& flags) {
   return {};
 }
 
-// Or unsets it.
+Status ChangeAndPrint(ClientSession& session, const ClientFlags& flags,
+                      const SetSettingRequest& request) {
+  RUTILE_RETURN_IF_ERROR(
+      session.Ask<OperatorDone>("/rutile.Operator/SetSetting", request).status());
+  RUTILE_ASSIGN_OR_RETURN(const auto nodes, SettingsOfNodes(session, flags));
+  PrintSettings(nodes, request.name());
+  return {};
+}
+
+// No node is asked for its consent: whatever is stored can be removed, even a setting that only
+// another version knows.
+Status UnsetForCluster(const ConfigFlags& flags) {
+  RUTILE_RETURN_IF_ERROR(CheckPrintable("the setting", flags.name));
+  const Result<Setting> known = FindSetting(flags.name);
+  RUTILE_ASSIGN_OR_RETURN(const auto session, ClientSession::Open(flags.client));
+  SetSettingRequest request;
+  request.set_name(known.ok() ? known.value().name : flags.name);
+  const Status status = ChangeAndPrint(*session, flags.client, request);
+  return !known.ok() && status.code() == Code::kInvalidArgument ? known.status() : status;
+}
+
 Status SetForCluster(const ConfigFlags& flags) {
   RUTILE_ASSIGN_OR_RETURN(const Setting setting, FindSetting(flags.name));
+  RUTILE_RETURN_IF_ERROR(CheckSettingText(setting.name, flags.value));
   RUTILE_ASSIGN_OR_RETURN(const auto session, ClientSession::Open(flags.client));
   SetSettingRequest request;
   request.set_name(setting.name);
-  if (flags.value) request.set_value(*flags.value);
+  request.set_value(flags.value);
   RUTILE_ASSIGN_OR_RETURN(
       const std::vector<MemberAnswer> checks,
       CallMembers(*session, flags.client, "/rutile.Operator/CheckSetting",
@@ -132,11 +153,7 @@ Status SetForCluster(const ConfigFlags& flags) {
     if (code == Code::kOk || (is_away && !needs_all)) continue;
     return node.status.status().WithContext("nothing has changed: node " + node.name);
   }
-  RUTILE_RETURN_IF_ERROR(
-      session->Ask<OperatorDone>("/rutile.Operator/SetSetting", request).status());
-  RUTILE_ASSIGN_OR_RETURN(const auto nodes, SettingsOfNodes(*session, flags.client));
-  PrintSettings(nodes, setting.name);
-  return {};
+  return ChangeAndPrint(*session, flags.client, request);
 }
 
 }  // namespace
@@ -149,7 +166,7 @@ void AddConfig(CLI::App& app, int* exit_code) {
   const auto add = [&](const char* name, const char* what, Status (*action)(const ConfigFlags&)) {
     CLI::App* command = config->add_subcommand(name, what);
     command->add_option("SETTING", flags->name, "Its name, as in a file")
-        ->required(action == SetForCluster);
+        ->required(action == SetForCluster || action == UnsetForCluster);
     if (action != Explain) flags->client.AddTo(*command);
     command->callback([flags, action, exit_code] {
       if (const Status status = action(*flags); !status.ok()) *exit_code = Fail(status);
@@ -162,7 +179,7 @@ void AddConfig(CLI::App& app, int* exit_code) {
   add("set", "For all nodes, for good. A node's own flag or file wins", SetForCluster)
       ->add_option("VALUE", flags->value, "As in a file")
       ->required();
-  add("unset", "Takes back what `set` has set", SetForCluster);
+  add("unset", "Takes back what `set` has set", UnsetForCluster);
 }
 
 }  // namespace rutile::cmd

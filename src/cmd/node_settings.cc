@@ -1,7 +1,10 @@
 #include "cmd/node_settings.h"
 
+#include <algorithm>
+#include <cstdlib>
 #include <utility>
 
+#include "base/printable.h"
 #include "codec/crc32c.h"
 #include "codec/integers.h"
 #include "placement/change_setting.h"
@@ -10,12 +13,23 @@
 namespace rutile::cmd {
 namespace {
 
+// Values may be paths or lists of nodes.
+constexpr std::size_t kMaxShownBytes = 4096;
 constexpr char kSettingsFile[] = "SETTINGS";
 constexpr std::string_view kSettingsMagic = "rutile-settings 1\n";
 
 bool HasShownSecret(const rpc::Done& done) {
   const std::shared_ptr<const rpc::Caller> caller = done.caller();
   return caller != nullptr && rpc::Guard::IsNode(*caller);
+}
+
+// A reserve above the free space would stop all writes from the node's next start on.
+Status CheckDiskReserve(FileSystem& files, const std::string& value) {
+  const Result<std::uint64_t> free = files.FreeBytes();
+  if (!free.ok() || std::strtoull(value.c_str(), nullptr, 0) <= free.value()) return {};
+  return Status(Code::kInvalidArgument, "--disk-reserve-bytes " + value + ": the disk has only " +
+                                            std::to_string(free.value()) +
+                                            " bytes free, so the node would refuse all writes");
 }
 
 }  // namespace
@@ -40,6 +54,7 @@ Result<std::unique_ptr<NodeSettings>> NodeSettings::Open(Parts parts) {
   RUTILE_ASSIGN_OR_RETURN(const ResolvedSettings resolved,
                           Resolve(settings->parts_.given, settings->heard_));
   settings->in_force_ = settings->wanted_ = resolved.all;
+  settings->SetWarnings(resolved.warnings);
   RUTILE_RETURN_IF_ERROR(settings->SetUsers());
   return settings;
 }
@@ -49,6 +64,22 @@ Status NodeSettings::SetUsers() {
                           access::Policy::Decode(heard_.Find(access::kPolicySetting).value_or("")));
   parts_.guard.SetPolicy(std::move(policy));
   return {};
+}
+
+std::vector<std::string> NodeSettings::warnings() const {
+  MutexLock lock(mutex_);
+  return warnings_;
+}
+
+void NodeSettings::SetWarnings(const std::vector<std::string>& warnings) {
+  std::vector<std::string> before;
+  {
+    MutexLock lock(mutex_);
+    before = std::exchange(warnings_, warnings);
+  }
+  for (const std::string& warning : warnings) {
+    if (std::ranges::count(before, warning) == 0) RUTILE_LOG(parts_.logger, kWarn, warning);
+  }
 }
 
 void NodeSettings::Take(const placement::Settings& settings) {
@@ -72,12 +103,15 @@ void NodeSettings::Adopt(const placement::Settings& settings) {
   Save();
   const Status users = SetUsers();
   const Result<ResolvedSettings> resolved = users.ok() ? Resolve(parts_.given, heard_) : users;
-  error_ = resolved.status().message();
   if (!resolved.ok()) {
+    const std::string error = Printable(resolved.status().message(), kMaxShownBytes);
     RUTILE_LOG(parts_.logger, kError, "the node cannot take over the cluster's settings",
-               {"error", error_});
+               {"error", error});
+    MutexLock lock(mutex_);
+    warnings_ = {"the cluster's settings are not applied: " + error};
     return;
   }
+  SetWarnings(resolved.value().warnings);
   wanted_ = resolved.value().all;
   for (std::size_t i = 0; i < wanted_.size(); ++i) {
     const bool changes = wanted_[i].value != in_force_[i].value;
@@ -90,21 +124,12 @@ void NodeSettings::Adopt(const placement::Settings& settings) {
   parts_.apply(resolved.value().server);
 }
 
-Status NodeSettings::Check(const SetSettingRequest& request, placement::Settings settings,
+Status NodeSettings::Check(const SetSettingRequest& request, const placement::Settings& settings,
                            bool has_secret) const {
   const std::string& name = request.name();
-  if (ReachOf(name) == SettingReach::kNode) {
-    return Status(
-        Code::kInvalidArgument,
-        name + " is set for each node, by a flag or in its file, and not for the cluster");
-  }
-  settings.values.erase(NameInCluster(name));
-  if (request.has_value()) settings.values[NameInCluster(name)] = request.value();
-  // Also where a flag would hide the mistake for now.
-  GivenSettings given = parts_.given;
-  given.flags.erase(name);
-  given.file.erase(name);
-  RUTILE_RETURN_IF_ERROR(Resolve(given, settings).status());
+  if (!request.has_value()) return CheckUnset(settings, name);
+  RUTILE_RETURN_IF_ERROR(CheckSet(parts_.given, settings, name, request.value()));
+  if (name == "disk-reserve-bytes") return CheckDiskReserve(parts_.files, request.value());
   if (name != "access-control" || request.value() != "on" || has_secret) return {};
   // Nodes with different secrets would shut each other out, and nobody could take it back.
   return Status(
@@ -113,11 +138,13 @@ Status NodeSettings::Check(const SetSettingRequest& request, placement::Settings
 }
 
 void NodeSettings::Describe(GetSettingsResponse* response) const {
-  response->set_error(error_);
+  std::string joined;
+  for (const std::string& warning : warnings()) joined += (joined.empty() ? "" : "; ") + warning;
+  response->set_error(joined);
   for (std::size_t i = 0; i < in_force_.size(); ++i) {
     NodeSetting& out = *response->add_settings();
     out.set_name(in_force_[i].name);
-    out.set_value(in_force_[i].value);
+    out.set_value(Printable(in_force_[i].value, kMaxShownBytes));
     out.set_origin(in_force_[i].origin);
     if (wanted_[i].value != in_force_[i].value) out.set_next_value(wanted_[i].value);
   }

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "base/log.h"
+#include "base/mutex.h"
 #include "cmd/settings.h"
 #include "env/env.h"
 #include "placement/placement.h"
@@ -42,6 +43,8 @@ class NodeSettings {
   void Take(const placement::Settings& settings);
   // Any thread. `placement` outlives the server.
   void Register(placement::Placement& placement, rpc::Methods* methods);
+  // Returns a line for each setting that is ignored or outside its range. Any thread.
+  std::vector<std::string> warnings() const;
 
  private:
   explicit NodeSettings(Parts parts) : parts_(std::move(parts)) {}
@@ -49,7 +52,9 @@ class NodeSettings {
   void Adopt(const placement::Settings& settings);
   void Save();
   Status SetUsers();
-  Status Check(const SetSettingRequest& request, placement::Settings settings,
+  // Replaces the warnings, and logs those that are new.
+  void SetWarnings(const std::vector<std::string>& warnings);
+  Status Check(const SetSettingRequest& request, const placement::Settings& settings,
                bool has_secret) const;
   void Describe(GetSettingsResponse* response) const;
 
@@ -58,7 +63,8 @@ class NodeSettings {
   bool is_saved_ = true;
   std::vector<Setting> in_force_;
   std::vector<Setting> wanted_;  // The same, but for those that wait for the next start.
-  std::string error_;            // Why `heard_` has not become `wanted_`.
+  mutable Mutex mutex_;
+  std::vector<std::string> warnings_ GUARDED_BY(mutex_);
 };
 
 }  // namespace rutile::cmd

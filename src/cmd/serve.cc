@@ -17,6 +17,7 @@
 #include "cmd/secrets.h"
 #include "cmd/serve_flags.h"
 #include "cmd/server.h"
+#include "cmd/stale_access_control.h"
 #include "cmd/stderr_log.h"
 #include "env/posix/posix_clock.h"
 #include "env/posix/posix_files.h"
@@ -159,11 +160,19 @@ int Serve(ServeCommand* serve, CLI::App& command) {
   posix::PosixFileSystem files(serve->settings.server.data);
   const Result<placement::Settings> heard = LoadClusterSettings(files);
   if (!heard.ok()) return Fail(heard.status());
+  given.is_stored_access_control_stale =
+      LacksSecretForStoredAccessControl(given, heard.value()) &&
+      ClusterHasDisabledAccessControl(files, serve->settings.server.tls);
   const Result<ResolvedSettings> resolved = Resolve(given, heard.value());
   if (!resolved.ok()) return Fail(resolved.status());
   const ServerOptions& options = resolved.value().server;
   if (Status status = CheckFiles(options, serve->check_config); !status.ok()) return Fail(status);
-  if (serve->check_config) return Say("the configuration is good");
+  if (serve->check_config) {
+    for (const std::string& warning : resolved.value().warnings) {
+      std::fprintf(stderr, "warning: %s\n", warning.c_str());
+    }
+    return Say("the configuration is good");
+  }
   return serve->restore_identity ? Restore(options) : RunNode(options, given);
 }
 

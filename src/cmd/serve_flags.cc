@@ -6,6 +6,7 @@
 
 #include "base/host_port.h"
 #include "cmd/own_cluster.h"
+#include "cmd/setting_range.h"
 #include "env/posix/memory_limit.h"
 #include "env/posix/processor_limit.h"
 
@@ -25,29 +26,10 @@ Result<LogLevel> ParseLevel(const std::string& name) {
 
 // The lease and the time in which votes are refused follow from the election timeout, which is the
 // one thing an operator has an opinion on.
-Status SetTimes(std::int64_t election_timeout_ms, store::ReplicaOptions* replica) {
-  if (election_timeout_ms < 100 || election_timeout_ms > 60'000) {
-    return Status(Code::kInvalidArgument, "--election-timeout-ms " +
-                                              std::to_string(election_timeout_ms) +
-                                              ": 100 to 60000 milliseconds make sense");
-  }
+void SetTimes(std::int64_t election_timeout_ms, store::ReplicaOptions* replica) {
   replica->tick = Milliseconds(election_timeout_ms) / replica->election_ticks;
   replica->vote_refusal = Milliseconds(election_timeout_ms) * 9 / 10;
   replica->lease = Milliseconds(election_timeout_ms) * 8 / 10;
-  return {};
-}
-
-// A timer that never rests would be all that the node does.
-Status SetGarbageTimes(std::int64_t interval_ms, std::int64_t life_ms, ServerOptions* server) {
-  if (interval_ms != 0 && (interval_ms < 100 || interval_ms > kMostGcMillis)) {
-    return Status(Code::kInvalidArgument,
-                  "--gc-interval-ms " + std::to_string(interval_ms) +
-                      ": 0 (this node makes no rounds), or 100 milliseconds to 30 days");
-  }
-  RUTILE_RETURN_IF_ERROR(CheckGcLife("--gc-life-ms", life_ms));
-  server->gc_interval = Milliseconds(interval_ms);
-  server->gc_life = Milliseconds(life_ms);
-  return {};
 }
 
 // The largest write must find room beside others, or it would be refused for ever.
@@ -320,6 +302,15 @@ void AddExperiments(CLI::App* serve, ServerOptions& server) {
       ->group(kExperiments);
 }
 
+void AddRangesToHelp(CLI::App* serve) {
+  const std::uint64_t memory = posix::MemoryLimit();
+  for (CLI::Option* option : serve->get_options()) {
+    if (const auto range = FindSettingRange(option->get_single_name(), memory)) {
+      option->description(option->get_description() + ". Range: " + range->ToString());
+    }
+  }
+}
+
 }  // namespace
 
 void AddSettings(CLI::App* serve, ServeFlags* flags) {
@@ -365,11 +356,12 @@ void AddSettings(CLI::App* serve, ServeFlags* flags) {
   AddLive(serve, "--allow-empty-values", &server.raw.allow_empty_values,
           "Accept values without a byte");
   AddExperiments(serve, server);
+  AddRangesToHelp(serve);
 }
 
 Status Complete(ServeFlags* flags) {
   RUTILE_RETURN_IF_ERROR(SetWatchfulness(flags));
-  RUTILE_RETURN_IF_ERROR(SetTimes(flags->election_timeout_ms, &flags->server.replica));
+  SetTimes(flags->election_timeout_ms, &flags->server.replica);
   if (Result<codec::ApiVersion> api = codec::ParseApiVersion(flags->api_version); api.ok()) {
     flags->server.api = api.value();
   } else {
@@ -379,7 +371,8 @@ Status Complete(ServeFlags* flags) {
   flags->server.replace_after = Seconds(flags->replace_after_seconds);
   flags->server.merge_after = Seconds(flags->merge_after_seconds);
   ServerOptions& server = flags->server;
-  RUTILE_RETURN_IF_ERROR(SetGarbageTimes(flags->gc_interval_ms, flags->gc_life_ms, &server));
+  server.gc_interval = Milliseconds(flags->gc_interval_ms);
+  server.gc_life = Milliseconds(flags->gc_life_ms);
   if (flags->log_memory->empty()) {
     server.replica.log_memory_bytes =
         std::max(server.replica.log_memory_bytes, LeastLogMemory(server.replica));

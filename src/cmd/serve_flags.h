@@ -37,6 +37,7 @@ struct ServeFlags {
 // An option for each, with defaults that fit this machine.
 void AddSettings(CLI::App* serve, ServeFlags* flags);
 // Holds them against each other, and fills in `flags->server`. Opens none of the files they name.
+// Requires that each number has been fitted to its SettingRange.
 Status Complete(ServeFlags* flags);
 
 }  // namespace rutile::cmd

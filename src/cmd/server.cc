@@ -387,7 +387,7 @@ std::string Server::Parts::RenderMetrics() const {
 }
 
 node::ProcessStatus Server::Parts::DescribeProcess() const {
-  node::ProcessStatus status;
+  node::ProcessStatus status{.warnings = settings_->warnings()};
   for (const auto& [protocol, name, count] : unsupported_.List()) {
     status.unsupported_calls.push_back({.protocol = protocol, .name = name, .count = count});
   }

@@ -67,6 +67,8 @@ struct GivenSettings {
   using Values = std::map<std::string, std::string>;
   Values flags = {};
   Values file = {};  // Flags win.
+  // Other nodes have confirmed that the stored `access-control on` is outdated.
+  bool is_stored_access_control_stale = false;
 };
 
 }  // namespace rutile::cmd

@@ -390,7 +390,9 @@ void TxnKv::Walk(const store::RequestHeader& header, const KeyRange& range, mvcc
 void TxnKv::ScanLocks(const store::RequestHeader& header, mvcc::LockScan scan,
                       TxnDone<std::vector<mvcc::KeyIsLocked>> done) {
   if (scan.limit == 0) scan.limit = limits_.max_scan_limit;
-  if (Status status = CheckLimit(scan.limit); !status.ok()) {
+  // GC scans locks in pages of up to this size, and a small max-scan-limit must not stop it.
+  constexpr std::size_t kMaxGcLockPage = 1024;
+  if (Status status = CheckLimit(scan.limit); !status.ok() && scan.limit > kMaxGcLockPage) {
     return Refuse(header, std::move(status), std::move(done));
   }
   using Reply = TxnReply<std::vector<mvcc::KeyIsLocked>>;

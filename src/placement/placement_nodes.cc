@@ -4,6 +4,7 @@
 #include <map>
 #include <utility>
 
+#include "placement/picture.h"
 #include "placement/placement.h"
 
 namespace rutile::placement {
@@ -50,7 +51,9 @@ std::vector<Member> Placement::members() const {
 std::uint64_t Placement::replicas() const {
   constexpr std::uint64_t kUsual = 3;
   if (const std::uint64_t said = View()->replicas; said != 0) return said;
-  if (options_.replicas != 0) return options_.replicas;
+  if (options_.replicas != 0) {
+    return std::min<std::uint64_t>(options_.replicas, Picture::Region::kMostReplicas);
+  }
   return std::max<std::uint64_t>(kUsual, options_.nodes.size());
 }
 

@@ -56,6 +56,14 @@ RegionError TooMuchWaits(RegionId region) {
       .backoff = kBusyBackoff};
 }
 
+// The setting limits what clients write. Placement keeps at least the default, as far as the log's
+// memory allows, because it stores the settings and must be able to remove them.
+std::size_t MaxEntryBytes(const ReplicaOptions& options, RegionId region) {
+  if (region != kPlacementRegion) return options.max_entry_bytes;
+  return std::max(options.max_entry_bytes,
+                  std::min(ReplicaOptions().max_entry_bytes, options.log_memory_bytes / 2));
+}
+
 raft::Options RaftOptions(const ReplicaOptions& options, RegionId region, PeerId self,
                           raft::Observer* observer) {
   return {.id = self,
@@ -366,6 +374,7 @@ void Replica::FlushWrites() {
   std::vector<Bytes> payloads;
   std::vector<Proposal> accepted;
   bool merges = false;
+  const std::size_t max_entry_bytes = MaxEntryBytes(options_, region_id_);
   for (WriteRequest& request : requests) {
     std::optional<RegionError> error = Refusal(request.epoch, request.peer);
     if (IsMerge(region_id_, request.payload)) {
@@ -384,10 +393,10 @@ void Replica::FlushWrites() {
       RUTILE_SOMETIMES(true, "store: a write for an older term of this leader");
       error = StaleCommand{};
     }
-    if (!error && request.payload.size() > options_.max_entry_bytes) {
+    if (!error && request.payload.size() > max_entry_bytes) {
       error = RaftEntryTooLarge{.region = region_id_,
                                 .entry_bytes = request.payload.size(),
-                                .limit_bytes = options_.max_entry_bytes};
+                                .limit_bytes = max_entry_bytes};
     }
     if (error) {
       request.done(std::move(*error));
