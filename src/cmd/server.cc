@@ -13,6 +13,7 @@
 #include "cmd/certificate_watch.h"
 #include "cmd/data_encryption.h"
 #include "cmd/diagnosis.h"
+#include "cmd/election_timeout_file.h"
 #include "cmd/make_room.h"
 #include "cmd/node_settings.h"
 #include "cmd/own_cluster.h"
@@ -51,6 +52,7 @@
 #include "rpc/split_calls.h"
 #include "rpc/wire/h2_channel.h"
 #include "rpc/wire/listen_address.h"
+#include "store/lease_guard.h"
 
 namespace rutile::cmd {
 namespace {
@@ -222,6 +224,9 @@ class Server::Parts {
   // Of the disk with the data; where that cannot be told, as much as it takes to try.
   std::uint64_t FreeBytes();
   void MakeRoom();
+  Duration ElectionTimeout() const {
+    return options_.replica.tick * options_.replica.election_ticks;
+  }
   std::string EngineDirectory() const { return options_.data + "/" + kEngineDirectory; }
   void RegisterStoreCalls(rpc::Methods& methods);
   Status Listen(const Process& process);
@@ -278,6 +283,7 @@ class Server::Parts {
   // While it starts and while it stops, a node does not wait for space; nor does it fail for want
   // of it.
   std::atomic<bool> hurry_ = true;
+  std::unique_ptr<store::LeaseGuard> lease_guard_;  // Outlives the transport, which calls it.
   std::unique_ptr<rpc::PeerTransport> transport_;
   std::unique_ptr<node::Node> node_;
   std::unique_ptr<rpc::RawService> raw_;
@@ -317,7 +323,10 @@ Status Server::Parts::Start(const Process& process) {
   }
   MakeTransport();
   RUTILE_RETURN_IF_ERROR(AwaitOwnName(process));
+  RUTILE_RETURN_IF_ERROR(
+      AwaitEarlierPromises(files_, ElectionTimeout(), clock_, logger_, process.pause));
   RUTILE_RETURN_IF_ERROR(OpenNodeOnceThereIsSpace(process));
+  RUTILE_RETURN_IF_ERROR(SaveElectionTimeout(files_, ElectionTimeout()));
   hurry_ = false;
   node_->Start();
   RUTILE_RETURN_IF_ERROR(Listen(process));
@@ -388,6 +397,8 @@ std::string Server::Parts::RenderMetrics() const {
 
 node::ProcessStatus Server::Parts::DescribeProcess() const {
   node::ProcessStatus status{.warnings = settings_->warnings()};
+  for (std::string& warning : lease_guard_->Warnings())
+    status.warnings.push_back(std::move(warning));
   for (const auto& [protocol, name, count] : unsupported_.List()) {
     status.unsupported_calls.push_back({.protocol = protocol, .name = name, .count = count});
   }
@@ -453,11 +464,17 @@ void Server::Parts::MakeTransport() {
   options.cluster = identity_.cluster;
   options.self = identity_.store;
   options.log = [this](std::string_view line) { RUTILE_LOG(logger_, kWarn, line); };
+  options.election_timeout = ElectionTimeout();
+  options.on_election_timeout = [this](StoreId from, Duration timeout) {
+    lease_guard_->ObservePeer(from, timeout);
+  };
   transport_ = std::make_unique<rpc::PeerTransport>(
       std::move(options), clock_, region_loop_, std::make_unique<SeededRandom>(random_.Next()),
       [this](const std::string& address) {
         return rpc::NewH2Channel(address, region_loop_, PeerChannel(to_nodes_));
       });
+  lease_guard_ =
+      std::make_unique<store::LeaseGuard>(*transport_, ElectionTimeout(), clock_, logger_);
   bulk_loop_.Post([] { posix::RunInBackground(kBackgroundNice); });
   transport_->SendBulkBy(bulk_loop_, [this](const std::string& address) {
     return rpc::NewH2Channel(address, bulk_loop_, PeerChannel(to_nodes_));
@@ -548,7 +565,7 @@ Status Server::Parts::OpenNode(const Process& process) {
           {.clock = clock_,
            .random = random_,
            .files = encryption_ == nullptr ? files_ : encryption_->files(),
-           .transport = *transport_,
+           .transport = *lease_guard_,
            .executors = {.regions = PointersTo<Executor>(region_loops_),
                          .apply = {&apply_executor_},
                          .log = std::move(log),

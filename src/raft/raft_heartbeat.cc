@@ -107,6 +107,8 @@ void Raft::Core::HandleHeartbeatReply(const Message& message) {
   peer->OnRoundAnswered(message.round);
   peer->set_priority(message.priority);
   peer->NoteStanding(message.applied, message.room);
+  // The reply still confirms reads, but no round sent so far may start a lease.
+  if (message.rejected) rounds_.ForgetLease();
   ConfirmRounds();
   // Not for rounds of reads, of which there may be any number between two beats of the clock; and
   // not for the newest beat alone, which on a slow link nobody has ever answered.

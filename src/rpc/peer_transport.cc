@@ -198,6 +198,9 @@ class PeerTransport::Incoming final : public TypedStreamHandler<PeerBatch> {
       return;
     }
     const StoreId from(batch.from_store());
+    if (batch.election_timeout_ms() != 0) {
+      shared_->options.on_election_timeout(from, Milliseconds(batch.election_timeout_ms()));
+    }
     for (const std::string& message : batch.messages()) shared_->receiver(from, message);
     Bump(shared_->counters.received, static_cast<std::uint64_t>(batch.messages_size()));
   }
@@ -281,6 +284,8 @@ std::optional<PeerBatch> PeerTransport::Peer::TakeBatch() {
   batch.set_cluster_id(shared_->options.cluster.value());
   batch.set_from_store(shared_->options.self.value());
   batch.set_to_store(id_.value());
+  batch.set_election_timeout_ms(
+      static_cast<std::uint32_t>(ToMilliseconds(shared_->options.election_timeout)));
   std::size_t bytes = 0;
   while (!waiting_.empty() &&
          (bytes == 0 || bytes + waiting_.front().size() <= lane_.batch_bytes)) {

@@ -27,6 +27,11 @@ struct PeerTransportOptions {
   // it is left to chance, so that nodes do not come in step.
   Duration backoff_min = Milliseconds(100);
   Duration backoff_max = Seconds(1);
+  // This node's election timeout, which every batch announces. Zero announces nothing.
+  Duration election_timeout = {};
+  // Gets the timeout that a batch announces, before its messages are delivered on the same thread.
+  std::function<void(StoreId from, Duration timeout)> on_election_timeout = [](StoreId, Duration) {
+  };
   // Takes a line about something that an operator should know. Any thread; must not block.
   std::function<void(std::string_view line)> log = [](std::string_view) {};
 };

@@ -5,6 +5,7 @@ rutile_library(store
           replica_reads.cc replica_rebuild.cc replica_split.cc snapshot_file.cc snapshot_install.cc snapshot_receiver.cc snapshot_sender.cc split.cc store.cc
           store_lifecycle.cc store_memory.cc store_newcomers.cc store_reads.cc store_rebuild.cc store_recovery.cc
           store_split.cc merge.cc pledge.cc replica_merge.cc store_merge.cc replica_pledge.cc replica_sleep.cc ticker.cc tombstone.cc
+          lease_guard.cc
   DEPS base codec env raft wal engine)
 
 # With the keys' state machine, since regions need one.
@@ -12,6 +13,6 @@ rutile_test(store
   SOURCES admission_test.cc apply_queue_test.cc codec_test.cc disk_guard_test.cc given_up_data_test.cc late_log_test.cc log_memory_test.cc
           log_pressure_test.cc log_repair_test.cc long_reads_test.cc member_change_test.cc membership_test.cc
           node_beat_test.cc proposals_test.cc quiet_store_test.cc rebuild_test.cc region_map_test.cc slow_snapshot_test.cc snapshot_test.cc
-          merge_test.cc split_test.cc ticker_test.cc
+          merge_test.cc split_test.cc ticker_test.cc lease_guard_test.cc
   DEPS store kv engine_testing)
 set_tests_properties(store PROPERTIES COST 90)

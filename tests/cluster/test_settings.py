@@ -164,3 +164,22 @@ class StaleSettings(SettingsTest):
         away.start().await_listening()
         wait_until('the node to catch up', lambda: (away.status() or {}).get('warnings') == [])
         self.assertEqual(away.stop(), 0)
+
+
+class ElectionTimeout(SettingsTest):
+    def test_a_peer_with_a_shorter_timeout_is_reported_and_the_cluster_keeps_serving(self):
+        nodes = self.cluster()
+        nodes[0].flags += ('--election-timeout-ms', '1500')
+        for node in [node.start() for node in nodes]:
+            node.await_listening()
+        at = endpoints(nodes)
+        self.assert_works(at)
+        warning = 'store 2 has election-timeout-ms 1000 and this node has 1500'
+        wait_until('the warning', lambda: f'node n1: {warning}' in self.warnings(at) and warning in nodes[0].output())
+        self.assertNotIn('node n2', self.warnings(at))
+
+        nodes[0].flags = nodes[1].flags
+        self.restart(nodes[0])
+        wait_until('the wait to be logged', lambda: 'wait_ms=500' in nodes[0].output())
+        self.assert_works(at)
+        self.assertEqual(self.warnings(at), '')

@@ -64,6 +64,9 @@ class SimulatedStores : public ::testing::Test {
   // Where region `number` begins. Transactional keys have theirs in another form.
   virtual std::string BorderOf(std::uint64_t number) const { return KeyOf(number); }
 
+  // Returns the transport for a process of store `i` that is starting.
+  virtual Transport& TransportOf(std::size_t i) { return processes_[i].machine->transport(); }
+
   // Region `n` holds the keys that begin with KeyOf(n).
   void Begin(std::uint64_t regions) {
     for (std::uint64_t n = 0; n < regions; ++n) {
@@ -119,7 +122,7 @@ class SimulatedStores : public ::testing::Test {
         {.clock = machine.clock(),
          .random = machine.random(),
          .files = machine.disk(),
-         .transport = machine.transport(),
+         .transport = TransportOf(i),
          .engine = *process.engine,
          .executors = executors,
          .logger = logger_,
