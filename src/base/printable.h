@@ -10,6 +10,8 @@ namespace rutile {
 
 // The longest node name, zone or label, in bytes. It leaves room for any DNS name.
 inline constexpr std::size_t kMaxLabelBytes = 255;
+// The longest address: a host name, a colon and a port.
+inline constexpr std::size_t kMaxAddressBytes = kMaxLabelBytes + 6;
 
 // Returns `text` in a form that is safe in logs, JSON, protobuf strings and terminals. Valid UTF-8
 // is kept. Each byte of a control character or of an invalid sequence becomes \xNN. A result that

@@ -10,9 +10,11 @@
 #include <string>
 
 #include "base/host_port.h"
+#include "base/printable.h"
 #include "cmd/commands.h"
 #include "cmd/config_file.h"
 #include "cmd/data_encryption.h"
+#include "cmd/node_names.h"
 #include "cmd/node_settings.h"
 #include "cmd/secrets.h"
 #include "cmd/serve_flags.h"
@@ -165,7 +167,14 @@ int Serve(ServeCommand* serve, CLI::App& command) {
       ClusterHasDisabledAccessControl(files, serve->settings.server.tls);
   const Result<ResolvedSettings> resolved = Resolve(given, heard.value());
   if (!resolved.ok()) return Fail(resolved.status());
-  const ServerOptions& options = resolved.value().server;
+  ServerOptions options = resolved.value().server;
+  if (const Status names = CheckNodeNames(options); !names.ok()) {
+    // A node that an earlier release created with such a text must still start.
+    const bool is_new = node::LoadIdentity(files).status().code() == Code::kNotFound;
+    if (is_new && !serve->restore_identity) return Fail(names);
+    std::fprintf(stderr, "warning: %s\n", std::string(names.message()).c_str());
+    options.zone = Printable(options.zone);
+  }
   if (Status status = CheckFiles(options, serve->check_config); !status.ok()) return Fail(status);
   if (serve->check_config) {
     for (const std::string& warning : resolved.value().warnings) {

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/printable.h"
 #include "codec/api_version.h"
 
 namespace rutile::placement {
@@ -41,7 +42,7 @@ Status CheckKeyspaceName(std::string_view name) {
     return {};
   }
   return Status(Code::kInvalidArgument,
-                "'" + std::string(name) + "' is no name for a keyspace: 1 to " +
+                "'" + Printable(name) + "' is no name for a keyspace: 1 to " +
                     std::to_string(kMaxNameBytes) + " letters, digits, '-' and '_' are");
 }
 

@@ -1,5 +1,6 @@
 #include "placement/node_news.h"
 
+#include "base/printable.h"
 #include "codec/integers.h"
 
 namespace rutile::placement {
@@ -72,14 +73,15 @@ std::optional<NodeNews> DecodeNodeNews(std::string_view bytes) {
     codec::Reader number(value);
     switch (field) {
       case kStore: news.store = StoreId(number.Varint()); break;
-      case kStatusAddress: news.status_address = value; break;
+      case kStatusAddress: news.status_address = Printable(value, kMaxAddressBytes); break;
       case kWallMs: news.wall_ms = number.Varint(); break;
       case kLeaderTerm: leader.term = Term(number.Varint()); break;
       case kLeaderMs: leader.ms = number.Varint(); break;
       case kClusterVersion: news.cluster_version = number.Varint(); break;
       case kProcess: news.process = number.Varint(); break;
       case kFreeMib: news.free_mib = number.Varint(); break;
-      case kZone: news.zone = value; break;
+      // Nodes of earlier releases do not check their zones.
+      case kZone: news.zone = Printable(value); break;
       case kRequests: news.load.requests_per_second = number.Varint(); break;
       case kWriteP99: news.load.write_p99_us = number.Varint(); break;
       case kReadP99: news.load.read_p99_us = number.Varint(); break;

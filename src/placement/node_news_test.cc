@@ -7,6 +7,11 @@
 namespace rutile::placement {
 namespace {
 
+TEST(NodeNews, AZoneThatIsNotPrintableIsEscaped) {
+  const NodeNews news{.store = StoreId(7), .zone = "z\xFCrich"};
+  EXPECT_EQ(DecodeNodeNews(Encode(news)).value().zone, "z\\xfcrich");
+}
+
 TEST(NodeNews, ComesBackAsItWas) {
   NodeNews news{.store = StoreId(7),
                 .status_address = "10.0.0.1:20180",

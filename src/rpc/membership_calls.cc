@@ -9,6 +9,8 @@
 #include <utility>
 #include <vector>
 
+#include "base/host_port.h"
+#include "base/printable.h"
 #include "codec/api_version.h"
 #include "proto/rutile/node.pb.h"
 #include "rpc/node_changes.h"
@@ -38,7 +40,7 @@ std::string WhyNot(const node::Node& node, const placement::State& state,
   }
   if (!request.api_version().empty() && request.api_version() != api) {
     return "the cluster has keys of API version " + api + ", and --api-version is " +
-           request.api_version() + "; leave it out";
+           Printable(request.api_version()) + "; leave it out";
   }
   if (request.cluster_version() < state.cluster_version) {
     return "the cluster has version " + std::to_string(state.cluster_version) +
@@ -46,6 +48,19 @@ std::string WhyNot(const node::Node& node, const placement::State& state,
            "; run a newer one, without --cluster-version";
   }
   return {};
+}
+
+// A member keeps the name and the address that an earlier release has accepted.
+Status CheckJoiningNode(const placement::StoreInfo& info, const placement::State& known) {
+  const auto member = known.stores.find(info.id);
+  const bool is_member = member != known.stores.end();
+  if (!is_member || member->second.name != info.name) {
+    if (info.name.empty()) return Status(Code::kInvalidArgument, "the node has no name");
+    RUTILE_RETURN_IF_ERROR(CheckPrintable("the name", info.name));
+  }
+  if (is_member && member->second.address == info.address) return {};
+  RUTILE_RETURN_IF_ERROR(CheckPrintable("the address", info.address, kMaxAddressBytes));
+  return ParseHostPort(info.address).status();
 }
 
 std::string FreeName(const std::vector<placement::StoreStatus>& stores) {
@@ -91,6 +106,9 @@ class JoinCall : public std::enable_shared_from_this<JoinCall> {
     placement::State known{.store_states = placement_.View()->store_states};
     for (const placement::Member& node : placement_.nodes()) {
       known.stores[node.store] = {.id = node.store, .name = node.name, .address = node.address};
+    }
+    if (const Status valid = CheckJoiningNode(info_, known); !valid.ok()) {
+      return std::string(valid.message());
     }
     return placement::WhyNotJoin(known, info_);
   }

@@ -3,6 +3,7 @@
 #include <string>
 #include <utility>
 
+#include "base/printable.h"
 #include "proto/keyspacepb.pb.h"
 #include "proto/rutile/node.pb.h"
 #include "rpc/services/placement_call.h"
@@ -81,9 +82,22 @@ void FillCreated(const KeyspaceOutcome& outcome, CreateKeyspaceResponse* respons
   }
 }
 
+Status CheckNewKeyspace(const CreateKeyspaceRequest& request) {
+  // Every node keeps the config of every keyspace in memory.
+  constexpr std::size_t kMaxRequestBytes = 16 << 10;
+  RUTILE_RETURN_IF_ERROR(placement::CheckKeyspaceName(request.name()));
+  if (request.ByteSizeLong() > kMaxRequestBytes) {
+    return Status(Code::kInvalidArgument, "the config of a keyspace may have 16 KiB at most");
+  }
+  for (const auto& entry : request.config()) {
+    RUTILE_RETURN_IF_ERROR(CheckPrintable("the keyspace config key", entry.first));
+  }
+  return {};
+}
+
 void Create(Placement& placement, std::uint64_t now_seconds, const CreateKeyspaceRequest& request,
             CreateKeyspaceResponse* response, Done done) {
-  if (const Status status = placement::CheckKeyspaceName(request.name()); !status.ok()) {
+  if (const Status status = CheckNewKeyspace(request); !status.ok()) {
     response->set_error(std::string(status.message()));
     return done();
   }
