@@ -24,6 +24,14 @@ bool IsProgram(const std::string& path) {
   return std::filesystem::is_regular_file(path, error) && ::access(path.c_str(), X_OK) == 0;
 }
 
+// Returns the SQL that prepares a TiDB for Rutile. TiDB retries a CREATE RESOURCE GROUP that PD has
+// refused for nine minutes, whatever the error. With resource control off, it refuses at once.
+std::string TidbInitSql(bool any_collation) {
+  return cop::PushdownSql(any_collation) +
+         "-- Rutile has no resource groups.\n"
+         "SET GLOBAL tidb_enable_resource_control = OFF;\n";
+}
+
 }  // namespace
 
 Status LocalTidb::CheckProgram(const std::string& program) {
@@ -42,7 +50,7 @@ Status LocalTidb::CheckProgram(const std::string& program) {
 
 Result<std::vector<std::string>> LocalTidb::Prepare(const std::string& endpoints) const {
   const std::string sql = dir + "/tidb-init.sql";
-  if (std::ofstream out(sql); !(out << cop::PushdownSql(/*any_collation=*/false)).flush()) {
+  if (std::ofstream out(sql); !(out << TidbInitSql(/*any_collation=*/false)).flush()) {
     return Status(Code::kIoError, sql + ": cannot be written");
   }
   return std::vector<std::string>{program,
@@ -86,7 +94,7 @@ void AddTidbSql(CLI::App& app, int* exit_code) {
   command->add_flag("--served", flags->served, "List the functions that Rutile computes instead");
   command->callback([flags, exit_code] {
     const std::string text =
-        flags->served ? cop::ServedSignatures() : cop::PushdownSql(flags->any_collation);
+        flags->served ? cop::ServedSignatures() : TidbInitSql(flags->any_collation);
     std::fputs(text.c_str(), stdout);
     const Status written = FlushOutput();
     *exit_code = written.ok() ? kExitOk : Fail(written);

@@ -134,6 +134,9 @@ class Statements(SqlTest):
         self.assertEqual(self.sql('select name from information_schema.resource_groups'), [('default',)])
 
     def test_what_would_have_no_effect_is_refused(self):
+        self.assert_refused('create resource group few ru_per_sec = 10', 'Resource control feature is disabled')
+        self.sql('set global tidb_enable_resource_control = on')
+        self.addCleanup(self.sql, 'set global tidb_enable_resource_control = off')
         # TiDB tries again so many times, once a second.
         self.sql('set global tidb_ddl_error_count_limit = 2')
         self.addCleanup(self.sql, 'set global tidb_ddl_error_count_limit = default')
