@@ -2,6 +2,7 @@
 import json
 import os
 
+from features import without
 from harness import ClusterTest, run, wait_until
 from wire import call, fields, message
 
@@ -41,6 +42,7 @@ class Names(ClusterTest):
                     self.assertIn(why, fields(call(node.address, '/rutile.Node/Join', request))[1][0])
         self.assertEqual(len(node.status()['members']), 1)
 
+    @without('keyspaces')  # It turns them on itself.
     def test_names_of_users_roles_and_keyspaces_and_keyspace_labels_are_checked(self):
         at = self.serving('data', '--api-version', 'v2').address
         for name in ('a\nb', 'n' * 65):

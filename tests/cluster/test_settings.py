@@ -4,11 +4,12 @@ import pathlib
 import re
 import struct
 
+from features import without
 from harness import ClusterTest, crc32c, endpoints, run, wait_until
 
 # A node runs with a flag outside its range, and warns, unless the flag is listed here.
 REFUSED_ABOVE = {'cluster-version', 'election-timeout-ms', 'gc-interval-ms', 'gc-life-ms', 'log-streams'}
-TOLERATED_BELOW = {'log-memory-bytes', 'max-entry-bytes', 'region-bytes', 'replace-after-seconds'}
+TOLERATED_BELOW = {'log-memory-bytes', 'max-entry-bytes', 'max-key-bytes', 'region-bytes', 'replace-after-seconds'}
 
 
 def ranges():
@@ -55,6 +56,7 @@ class SettingsTest(ClusterTest):
         return '\n'.join(json.loads(run('status', '--json', at=at).stdout)['warnings'])
 
 
+@without('tiny-regions')  # These tests set region-bytes themselves.
 class Ranges(SettingsTest):
     def test_a_flag_outside_its_range_is_refused_or_reported(self):
         for name, (low, high) in ranges().items():
@@ -75,6 +77,7 @@ class Ranges(SettingsTest):
             self.assert_error(run('config', 'set', 'late-log-ms', value, at=at), 2, 'late-log-ms: the value')
         self.assertNotIn('(cluster', self.assert_ok(run('config', 'show', at=at)).stdout)
 
+    @without('access', 'keyspaces')  # These need more than the lowest cluster version.
     def test_a_cluster_works_with_every_flag_at_its_lower_bound(self):
         nodes = self.serving_cluster(*as_flags({name: low for name, (low, _) in ranges().items()}))
         self.assert_works(endpoints(nodes))
@@ -118,6 +121,7 @@ class Ranges(SettingsTest):
 
 
 class StaleSettings(SettingsTest):
+    @without('access')  # It sets access-control itself.
     def test_a_node_ignores_and_reports_stored_values_that_it_cannot_run_with(self):
         node = self.serving()
         node.kill()
@@ -149,6 +153,7 @@ class StaleSettings(SettingsTest):
         self.assert_works(node.address)
         self.assertIn('max-entry-bytes is lowered to 25000', self.warnings(node.address))
 
+    @without('access')  # It sets access-control itself.
     def test_a_node_without_the_secret_starts_only_once_access_control_is_unset(self):
         secret = self.file('secret', 'the-secret-of-this-cluster\n')
         nodes = self.serving_cluster('--secret-file', secret)
