@@ -90,7 +90,7 @@ BANNED = (
          r'|(?<![\w>])::(open|read|write|pread|pwrite|fsync|unlink|mkdir|rename|stat|connect|bind|listen|accept)\('
          r'|(?<![\w.>:])(::)?socket\(',
          'take an env FileSystem or Transport', REAL + ('src/testing/',), tests=False),
-    Rule('exception', r'\bthrow\b|\bcatch \(', 'return a Status', REAL, tests=False),
+    Rule('exception', r'\bthrow\b|\bcatch \(', 'return a Status', REAL + ('src/base/exceptions.',), tests=False),
     Rule('unordered', r'\bstd::unordered_(multi)?(map|set)<', 'its order is not ours: use std::map, or say "Looked up only"'),
     Rule('addresses', r'\bstd::(multi)?(map|set)<\s*(const\s+)?[\w:]+(\s+const)?\s*\*'
          r'|\bstd::(hash|less|greater)<[^<>]*\*\s*>',

@@ -58,7 +58,8 @@ class EventLoop::Loop {
     Wake(lock);
   }
 
-  void Dispatch(Task task) {
+  // An exception of this executor's tasks must not reach an exception boundary of the caller.
+  void Dispatch(Task task) noexcept {
     std::unique_lock lock(mutex_);
     if (stopping_) return DestroyUnlocked(std::move(task), lock);
     ready_.push_back(std::move(task));

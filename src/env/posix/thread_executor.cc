@@ -33,7 +33,8 @@ class ThreadExecutor::Loop {
     if (!lent_) Wake(lock);
   }
 
-  void Dispatch(Task task) {
+  // An exception of this executor's tasks must not reach an exception boundary of the caller.
+  void Dispatch(Task task) noexcept {
     std::unique_lock lock(mutex_);
     if (stopping_) return DestroyUnlocked(std::move(task), lock);
     if (lent_ || !sleeping_ || !ready_.empty()) {
