@@ -2,7 +2,7 @@ rutile_library(placement
   SOURCES change_setting.cc cluster_clock.cc keyspace.cc leader_relay.cc lease_clock.cc node_news.cc placement.cc
           placement_leader.cc placement_nodes.cc placement_version.cc planner.cc planner_ranges.cc route_table.cc
           settings.cc state.cc timestamp_oracle.cc timestamp_relay.cc told_regions.cc value_apply.cc
-          value_commands.cc value_feed.cc value_watchers.cc values.cc wall_clocks.cc
+          value_commands.cc value_feed.cc value_watchers.cc values.cc wall_clocks.cc command_limits.cc value_budget.cc
   DEPS base codec engine env store)
 
 rutile_test(placement
@@ -11,4 +11,5 @@ rutile_test(placement
           route_table_test.cc state_test.cc timestamp_oracle_test.cc timestamp_relay_test.cc
           told_regions_test.cc
           value_apply_test.cc value_commands_test.cc value_feed_test.cc values_test.cc wall_clocks_test.cc
+          command_limits_test.cc
   DEPS placement)

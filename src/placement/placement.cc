@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/buggify.h"
+#include "base/exceptions.h"
 #include "base/probe.h"
 #include "codec/integers.h"
 #include "placement/picture.h"
@@ -160,6 +161,7 @@ void Placement::ConfirmLeader(UniqueFunction<void(Result<Leading>)> done) {
 
 void Placement::Grant(Term term, std::optional<Instant> lease_until, std::uint32_t count,
                       TimestampDone done) {
+  const AbortOnException guard("granting timestamps");
   std::optional<Timestamp> granted;
   std::optional<std::uint64_t> bound;
   bool over = false;  // Led again since, in a later term.

@@ -2,6 +2,8 @@
 #include <charconv>
 #include <utility>
 
+#include "base/exceptions.h"
+#include "placement/command_limits.h"
 #include "placement/placement.h"
 
 namespace rutile::placement {
@@ -46,9 +48,16 @@ Result<std::string> ToResult(LeaderAnswer answer) {
 // --- Asking.
 
 void Placement::Execute(const Command& command, CommandDone done) {
-  relay_.Ask(
-      {.kind = LeaderQuestion::Kind::kExecute, .payload = EncodeCommand(command)},
-      [done = std::move(done)](LeaderAnswer answer) mutable { done(ToResult(std::move(answer))); });
+  std::string encoded = EncodeCommand(command);
+  // The leader checks again. This check keeps the error's code, and protects an older leader.
+  if (Status status = CheckProposal(*View(), encoded); !status.ok()) return done(std::move(status));
+  relay_.Ask({.kind = LeaderQuestion::Kind::kExecute, .payload = std::move(encoded)},
+             [done = std::move(done)](LeaderAnswer answer) mutable {
+               // This may run on the apply thread, after the command is in the engine.
+               static_cast<void>(CatchExceptions("answering a placement command", [&] {
+                 std::exchange(done, nullptr)(ToResult(std::move(answer)));
+               }));
+             });
 }
 
 void Placement::NewIds(std::uint64_t count, UniqueFunction<void(Result<std::uint64_t>)> done) {
@@ -96,6 +105,10 @@ bool Placement::GivesUp(std::string_view command) {
 }
 
 void Placement::Propose(std::string command, LeaderRelay::Done done) {
+  // The command may come from an older member, or from a peer that is broken.
+  if (const Status status = CheckProposal(*View(), command); !status.ok()) {
+    return done({.fate = Fate::kRefused, .text = std::string(status.message())});
+  }
   const std::uint64_t needed = ClusterVersionFor(command);
   if (View()->cluster_version >= needed) return Replicate(std::move(command), std::move(done));
   const bool gives_up = GivesUp(command);

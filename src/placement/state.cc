@@ -199,6 +199,7 @@ struct Applier {
   engine::WriteBatch& changes;
   Index at = {};
   std::string result = {};
+  bool is_result_dropped = false;
 
   void PutNumber(std::string_view name, std::uint64_t value) {
     changes.Put(Family::kMeta, codec::PlacementKey(name), Number(value));
@@ -248,7 +249,9 @@ struct Applier {
     result = holds ? "1" : "0";
   }
   void operator()(const ValueCommand& c) {
-    result = EncodeValueOutcome(ApplyTo(state.values, c, at, changes));
+    ValueBudget results(ValueBudget::kApply);
+    result = EncodeValueOutcome(ApplyTo(state.values, c, at, changes, results));
+    is_result_dropped = results.exceeded();
   }
   void operator()(const CreateKeyspace& c) {
     Take(CreateIn(&state.keyspaces, c.name, c.config, c.now_seconds));
@@ -529,6 +532,11 @@ Result<store::WriteOutcome> StateMachine::Apply(LogId id, std::string_view bytes
   Applier applier{.state = *next, .changes = batch.changes(), .at = id.index};
   std::visit(applier, command);
   Publish(std::move(next));
+  if (applier.is_result_dropped) {
+    // This is the one error that members of all versions pass on without claiming a failure.
+    return store::WriteOutcome(store::RegionError(
+        store::Undetermined{"the transaction was applied, but its result is too large to return"}));
+  }
   return store::WriteOutcome(store::CommandResult{.payload = std::move(applier.result)});
 }
 

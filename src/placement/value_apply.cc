@@ -12,6 +12,9 @@ namespace {
 
 // A lease of less could end while a client looks for another member.
 constexpr std::int64_t kMinLeaseSeconds = 2;
+// Comparing this many bytes of two values costs about one step of a ValueBudget.
+constexpr std::size_t kBytesPerStep = 128;
+constexpr std::size_t kStepsToSortPair = 3;
 
 // --- Comparing.
 
@@ -38,10 +41,14 @@ bool HoldsFor(const ValueVersion& found, const CompareValues& compare) {
   return false;
 }
 
-bool HoldsIn(const Values& values, const CompareValues& compare) {
+// The result means nothing if `budget` is exceeded afterwards. A null budget is unlimited.
+bool HoldsIn(const Values& values, const CompareValues& compare, ValueBudget* budget) {
+  if (budget != nullptr && !budget->ChargeScan(compare.keys)) return false;
   bool holds = true, any = false;
   values.Visit(compare.keys, Values::kNewest, [&](const ValuePtr& found) {
     any = true;
+    const std::size_t compared = std::min(found->value.size(), compare.value.size());
+    if (budget != nullptr && !budget->ChargeSteps(1 + compared / kBytesPerStep)) return false;
     return holds = HoldsFor(*found, compare);
   });
   // A key that is not there has no value to compare with, and zero for each number.
@@ -73,7 +80,22 @@ void Sort(const ReadValues& read, std::vector<ValuePtr>* pairs) {
   if (read.sort == ReadValues::Sort::kDescending) std::reverse(pairs->begin(), pairs->end());
 }
 
-ValueResult Read(const Values& values, const ReadValues& read) {
+std::size_t StepsToRead(const ReadValues& read, const ValueVersion& pair) {
+  if (read.count_only || read.sort_by == ReadValues::SortBy::kKey) return 1;
+  const bool compares_values = read.sort_by == ReadValues::SortBy::kValue;
+  return 1 + kStepsToSortPair + (compares_values ? pair.value.size() / kBytesPerStep : 0);
+}
+
+// Returns whether all pairs fit into the budget.
+bool ChargePairs(const std::vector<ValuePtr>& pairs, ValueBudget& budget) {
+  return std::ranges::all_of(pairs, [&](const ValuePtr& pair) {
+    return budget.ChargePair(pair->key.size(), pair->value.size());
+  });
+}
+
+// The result is empty if `budget` is exceeded afterwards.
+ValueResult Read(const Values& values, const ReadValues& read, ValueBudget& budget) {
+  if (!budget.ChargeScan(read.keys)) return {};
   ValueResult result;
   const bool in_order =
       read.sort_by == ReadValues::SortBy::kKey && read.sort != ReadValues::Sort::kDescending;
@@ -82,6 +104,7 @@ ValueResult Read(const Values& values, const ReadValues& read) {
   };
   values.Visit(read.keys, read.revision > 0 ? read.revision : Values::kNewest,
                [&](const ValuePtr& pair) {
+                 if (!budget.ChargeSteps(StepsToRead(read, *pair))) return false;
                  ++result.count;
                  if (read.count_only || (in_order && is_full()) ||
                      IsOutside(pair->modified, read.min_modified, read.max_modified) ||
@@ -91,11 +114,14 @@ ValueResult Read(const Values& values, const ReadValues& read) {
                  result.pairs.push_back(pair);
                  return true;
                });
+  if (budget.exceeded()) return {};
   Sort(read, &result.pairs);
   if (is_full()) {
     result.pairs.resize(static_cast<std::size_t>(read.limit));
+    result.pairs.shrink_to_fit();
     result.more = true;
   }
+  if (!ChargePairs(result.pairs, budget)) return {};
   return result;
 }
 
@@ -107,14 +133,15 @@ const std::vector<ValueOperation>& Branch(const ValueTxn& txn, bool holds) {
   return holds ? txn.success : txn.failure;
 }
 
-void Decide(const Values& values, const ValueTxn& txn, Path* path) {
-  const bool holds = std::all_of(txn.compare.begin(), txn.compare.end(),
-                                 [&](const auto& compare) { return HoldsIn(values, compare); });
+void Decide(const Values& values, const ValueTxn& txn, ValueBudget* budget, Path* path) {
+  const bool holds = std::all_of(txn.compare.begin(), txn.compare.end(), [&](const auto& compare) {
+    return HoldsIn(values, compare, budget);
+  });
   path->push_back(holds);
   for (const ValueOperation& operation : Branch(txn, holds)) {
     const auto* nested = std::get_if<std::vector<ValueTxn>>(&operation);
     if (nested == nullptr) continue;
-    for (const ValueTxn& one : *nested) Decide(values, one, path);
+    for (const ValueTxn& one : *nested) Decide(values, one, budget, path);
   }
 }
 
@@ -160,13 +187,15 @@ struct Runner {
   const Values& values;
   Values* written = nullptr;  // The same, to be changed; null for transactions that only read.
   engine::WriteBatch* changes = nullptr;
+  ValueBudget& results;  // It must never affect what is written.
   Path::const_iterator next;
 
-  ValueResult operator()(const ReadValues& read) const { return Read(values, read); }
+  ValueResult operator()(const ReadValues& read) const { return Read(values, read, results); }
   ValueResult operator()(const WriteValue& write) const {
     ValueResult result;
     const ValuePtr found = values.Find(write.key);
     if (found != nullptr && write.wants_previous) result.pairs.push_back(found);
+    if (!ChargePairs(result.pairs, results)) result.pairs.clear();
     const ValueVersion* const before = found.get();
     // What is kept was there when the transaction was checked.
     written->Put(write.key, before != nullptr && write.keeps_value ? before->value : write.value,
@@ -182,7 +211,7 @@ struct Runner {
     });
     for (const ValuePtr& pair : found) written->Delete(pair->key, *changes);
     result.count = static_cast<std::int64_t>(found.size());
-    if (erase.wants_previous) result.pairs = std::move(found);
+    if (erase.wants_previous && ChargePairs(found, results)) result.pairs = std::move(found);
     return result;
   }
   ValueResult operator()(const std::vector<ValueTxn>& nested) {
@@ -198,17 +227,60 @@ struct Runner {
   }
 };
 
+// Walks the path that Runner would take and charges for it, without writing.
+struct Estimator {
+  const Values& values;
+  ValueBudget& budget;
+  Path::const_iterator next;
+  std::vector<const WriteValue*> earlier_writes = {};
+
+  void operator()(const ReadValues& read) const {
+    Read(values, read, budget);
+    if (read.count_only) return;
+    // A read sees what its own transaction has written before it.
+    for (const WriteValue* write : earlier_writes) {
+      if (read.keys.Contains(write->key)) budget.ChargePair(write->key.size(), write->value.size());
+    }
+  }
+  void operator()(const WriteValue& write) {
+    earlier_writes.push_back(&write);
+    if (!write.wants_previous && !write.keeps_value) return;
+    if (const ValuePtr found = values.Find(write.key)) {
+      budget.ChargePair(found->key.size(), found->value.size());
+    }
+  }
+  void operator()(const DeleteValues& erase) const {
+    if (!budget.ChargeScan(erase.keys)) return;
+    values.Visit(erase.keys, Values::kNewest, [&](const ValuePtr& pair) {
+      if (erase.wants_previous) budget.ChargePair(pair->key.size(), pair->value.size());
+      return budget.ChargeSteps(1);
+    });
+  }
+  void operator()(const std::vector<ValueTxn>& nested) {
+    for (const ValueTxn& txn : nested) Estimate(txn);
+  }
+  void Estimate(const ValueTxn& txn) {
+    for (const ValueOperation& operation : Branch(txn, *next++)) {
+      if (!budget.exceeded()) std::visit(*this, operation);
+    }
+  }
+};
+
 ValueOutcome Run(const Values& values, Values* written, engine::WriteBatch* changes,
-                 const ValueTxn& txn) {
+                 const ValueTxn& txn, ValueBudget& results) {
   Path path;
-  Decide(values, txn, &path);
+  // Comparisons decide what is written, so those of a log entry always run to their end.
+  Decide(values, txn, written == nullptr ? &results : nullptr, &path);
   ValueOutcome outcome;
   outcome.error = Checker{.values = values, .next = path.begin()}.Check(txn);
-  if (outcome.error == ValueError::kNone) {
-    outcome.result =
-        Runner{.values = values, .written = written, .changes = changes, .next = path.begin()}.Run(
-            txn);
-  }
+  if (outcome.error != ValueError::kNone) return outcome;
+  Runner runner{.values = values,
+                .written = written,
+                .changes = changes,
+                .results = results,
+                .next = path.begin()};
+  ValueResult result = runner.Run(txn);
+  if (!results.exceeded()) outcome.result = std::move(result);
   return outcome;
 }
 
@@ -218,10 +290,11 @@ struct ValueApplier {
   Values& values;
   engine::WriteBatch& changes;
   Index at;
+  ValueBudget& results;
 
   ValueOutcome operator()(const ValueTxn& txn) const {
     if (WritesTwice(txn)) return {.error = ValueError::kDuplicateKey};
-    ValueOutcome outcome = Run(values, &values, &changes, txn);
+    ValueOutcome outcome = Run(values, &values, &changes, txn, results);
     values.EndRevision(changes);
     return outcome;
   }
@@ -284,17 +357,25 @@ bool OnlyReads(const ValueTxn& txn) {
          std::all_of(txn.failure.begin(), txn.failure.end(), reads);
 }
 
-ValueOutcome ReadTxn(const Values& values, const ValueTxn& txn) {
-  ValueOutcome outcome = Run(values, nullptr, nullptr, txn);
+Result<ValueOutcome> ReadTxn(const Values& values, const ValueTxn& txn) {
+  ValueBudget budget(ValueBudget::kReadOnly);
+  ValueOutcome outcome = Run(values, nullptr, nullptr, txn, budget);
+  RUTILE_RETURN_IF_ERROR(budget.status());
   outcome.revision = values.revision();
   return outcome;
 }
 
+void EstimateTxn(const Values& values, const ValueTxn& txn, ValueBudget& budget) {
+  Path path;
+  Decide(values, txn, &budget, &path);
+  Estimator{.values = values, .budget = budget, .next = path.begin()}.Estimate(txn);
+}
+
 ValueOutcome ApplyTo(Values& values, const ValueCommand& command, Index at,
-                     engine::WriteBatch& changes) {
+                     engine::WriteBatch& changes, ValueBudget& results) {
   if (!values.has_revisions()) values.BeginRevisions(changes);
-  ValueOutcome outcome =
-      std::visit(ValueApplier{.values = values, .changes = changes, .at = at}, command);
+  ValueOutcome outcome = std::visit(
+      ValueApplier{.values = values, .changes = changes, .at = at, .results = results}, command);
   outcome.revision = values.revision();
   return outcome;
 }

@@ -183,7 +183,7 @@ TEST(ValueReads, NeedNoCommand) {
   txn.compare.push_back(Is(CompareValues::Target::kCreated, "a", 2));
   txn.success.emplace_back(ReadValues{.keys = kLetters});
   ASSERT_TRUE(OnlyReads(txn));
-  const ValueOutcome outcome = ReadTxn(replica.values(), txn);
+  const ValueOutcome outcome = ReadTxn(replica.values(), txn).value();
   EXPECT_TRUE(outcome.result.succeeded);
   EXPECT_EQ(outcome.revision, 2);
   EXPECT_THAT(KeysOf(outcome.result.results.front()), ElementsAre("a"));

@@ -41,7 +41,11 @@ class Taker {
   template <class T>
   void Take(T& field);
 
+  // Each nested transaction adds two levels, and protobuf has never let more than 50 in.
+  static constexpr int kMaxDepth = 256;
+
   codec::Reader reader_;
+  int depth_ = 0;  // The number of vectors that are being decoded.
 };
 
 template <class T, class Wanted>
@@ -129,9 +133,11 @@ void Taker::Take(T& field) {
     Take(version);
     field = std::make_shared<const ValueVersion>(std::move(version));
   } else if constexpr (kIsVector<T>) {
+    if (++depth_ > kMaxDepth) reader_.Raw(std::string_view::npos);  // That fails it.
     for (std::uint64_t left = reader_.Varint(); left > 0 && reader_.ok(); --left) {
       Take(field.emplace_back());
     }
+    --depth_;
   } else if constexpr (kIsVariant<T>) {
     const std::size_t index = reader_.Fixed8();
     if (index >= std::variant_size_v<T>) reader_.Raw(std::string_view::npos);  // That fails it.

@@ -22,13 +22,15 @@ class ValueReplica {
  public:
   Values& values() { return values_; }
 
-  ValueOutcome Do(const ValueCommand& command) {
+  ValueOutcome Do(const ValueCommand& command,
+                  const ValueBudget::Limits& result_limits = ValueBudget::kApply) {
     // As it comes from the log.
     std::string bytes;
     AppendValueCommand(command, &bytes);
     engine::WriteBatch changes;
+    ValueBudget results(result_limits);
     const ValueOutcome outcome =
-        ApplyTo(values_, DecodeValueCommand(bytes).value(), Index(++index_), changes);
+        ApplyTo(values_, DecodeValueCommand(bytes).value(), Index(++index_), changes, results);
     Take(changes);
     return DecodeValueOutcome(EncodeValueOutcome(outcome)).value();
   }

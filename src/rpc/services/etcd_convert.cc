@@ -5,6 +5,8 @@
 #include <utility>
 #include <vector>
 
+#include "placement/command_limits.h"
+
 namespace rutile::rpc {
 namespace {
 
@@ -210,6 +212,8 @@ Result<placement::DeleteValues> ToDelete(const etcd::DeleteRangeRequest& request
 Result<ValueTxn> ToTxn(const etcd::TxnRequest& request) {
   RUTILE_RETURN_IF_ERROR(CheckSize(request));
   RUTILE_ASSIGN_OR_RETURN(ValueTxn txn, ToTxnOf(request, kMaxOperations));
+  // This comes first because the search for duplicates takes quadratic time.
+  RUTILE_RETURN_IF_ERROR(placement::CheckTxnShape(txn));
   if (placement::WritesTwice(txn)) return ToStatus(ValueError::kDuplicateKey);
   return txn;
 }
@@ -223,8 +227,10 @@ ValueTxn Alone(ValueOperation operation) {
 void FillRange(const etcd::RangeRequest& request, const placement::ValueResult& result,
                etcd::RangeResponse* response) {
   for (const placement::ValuePtr& pair : result.pairs) {
-    FillPair(*pair, response->add_kvs());
-    if (request.keys_only()) response->mutable_kvs()->rbegin()->clear_value();
+    mvccpb::KeyValue* out = response->add_kvs();
+    FillPair(*pair, out);
+    // Clearing the value would keep its memory.
+    if (request.keys_only()) std::string().swap(*out->mutable_value());
   }
   response->set_more(result.more);
   response->set_count(result.count);

@@ -19,6 +19,12 @@ using placement::Placement;
 using placement::ValueOutcome;
 using View = std::shared_ptr<const placement::State>;
 
+Result<ValueOutcome> ReadFrom(const placement::State& state, const placement::ValueTxn& txn) {
+  RUTILE_ASSIGN_OR_RETURN(ValueOutcome outcome, placement::ReadTxn(state.values, txn));
+  RUTILE_RETURN_IF_ERROR(ToStatus(outcome.error));
+  return outcome;
+}
+
 // Runs a transaction wherever that can be; `done` gets what came of it, or an error in etcd's
 // words.
 void Run(Placement& placement, placement::ValueTxn txn,
@@ -31,9 +37,7 @@ void Run(Placement& placement, placement::ValueTxn txn,
   }
   placement.CurrentView([txn = std::move(txn), done = std::move(done)](Result<View> view) mutable {
     if (!view.ok()) return done(ToEtcdStatus(view.status()));
-    ValueOutcome outcome = placement::ReadTxn(view.value()->values, txn);
-    if (Status status = ToStatus(outcome.error); !status.ok()) return done(std::move(status));
-    done(std::move(outcome));
+    done(ReadFrom(*view.value(), txn));
   });
 }
 
@@ -56,11 +60,11 @@ void Range(Placement& placement, const etcd::RangeRequest& request, etcd::RangeR
   Result<placement::ReadValues> read = ToRead(request);
   if (request.serializable() && read.ok()) {
     // From what this member has.
-    const ValueOutcome outcome =
-        placement::ReadTxn(placement.View()->values, Alone(std::move(read).value()));
-    if (Status status = ToStatus(outcome.error); !status.ok()) return done(std::move(status));
-    FillHeader(placement, outcome.revision, response->mutable_header());
-    FillRange(request, outcome.result.results.front(), response);
+    const Result<ValueOutcome> outcome =
+        ReadFrom(*placement.View(), Alone(std::move(read).value()));
+    if (!outcome.ok()) return done(outcome.status());
+    FillHeader(placement, outcome.value().revision, response->mutable_header());
+    FillRange(request, outcome.value().result.results.front(), response);
     return done();
   }
   RunAlone(placement, std::move(read), response, std::move(done),

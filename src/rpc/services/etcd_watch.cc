@@ -27,6 +27,10 @@ constexpr std::size_t kAnswerBytes = 1u << 20;
 // Clients who asked for it are told how far they are after so much silence.
 constexpr Duration kProgressEvery = Seconds(600);
 constexpr std::size_t kMaxWatches = 10'000;
+// The keys of all watches of a stream.
+constexpr std::size_t kMaxWatchKeyBytes = std::size_t{16} << 20;
+// Replies that wait for a client that keeps sending requests without reading.
+constexpr std::size_t kMaxWaitingReplies = 4 * kMaxWatches;
 // For all watches, or for one that there is not.
 constexpr std::int64_t kNoWatch = -1;
 
@@ -47,13 +51,18 @@ class Watches final : public ValueStream {
       : ValueStream(placement, std::move(sender)), clock_(clock) {}
 
   void OnRequest(const etcd::WatchRequest& request) {
+    if (HasTooManyReplies()) {
+      return sender().Finish(Status(Code::kResourceExhausted, "etcdserver: too many requests"));
+    }
     {
       MutexLock lock(mutex_);
       const placement::Revision now = placement().View()->values.revision();
       switch (request.request_union_case()) {
         case etcd::WatchRequest::kCreateRequest: Create(request.create_request(), now); break;
         case etcd::WatchRequest::kCancelRequest:
-          if (watches_.erase(request.cancel_request().watch_id()) > 0) {
+          if (const auto found = watches_.find(request.cancel_request().watch_id());
+              found != watches_.end()) {
+            Erase(found);
             Reply(request.cancel_request().watch_id(), now).set_canceled(true);
           }
           break;
@@ -70,7 +79,18 @@ class Watches final : public ValueStream {
     bool wants_progress = false;
     bool takes_fragments = false;
     Instant told = {};
+    std::size_t key_bytes = 0;
   };
+
+  bool HasTooManyReplies() {
+    MutexLock lock(mutex_);
+    return replies_.size() >= kMaxWaitingReplies;
+  }
+
+  void Erase(std::map<std::int64_t, Watch>::iterator watch) REQUIRES(mutex_) {
+    key_bytes_ -= watch->second.key_bytes;
+    watches_.erase(watch);
+  }
 
   // The last of those that wait.
   etcd::WatchResponse& Reply(std::int64_t id, placement::Revision revision) REQUIRES(mutex_) {
@@ -106,7 +126,11 @@ class Watches final : public ValueStream {
     if (watches_.contains(request.watch_id()) && request.watch_id() != 0) {
       return Refuse(now, "mvcc: duplicate watch ID provided on the WatchStream");
     }
-    if (watches_.size() == kMaxWatches) return Refuse(now, "etcdserver: too many requests");
+    const std::size_t key_bytes = options.keys.key.size() + end.size();
+    if (watches_.size() == kMaxWatches || key_bytes_ + key_bytes > kMaxWatchKeyBytes) {
+      return Refuse(now, "etcdserver: too many requests");
+    }
+    key_bytes_ += key_bytes;
     std::int64_t id = request.watch_id();
     if (id == 0) {
       while (watches_.contains(next_id_)) ++next_id_;
@@ -115,7 +139,8 @@ class Watches final : public ValueStream {
     watches_.emplace(id, Watch{.feed = ValueFeed(std::move(options)),
                                .wants_progress = request.progress_notify(),
                                .takes_fragments = request.fragment(),
-                               .told = clock_.Now()});
+                               .told = clock_.Now(),
+                               .key_bytes = key_bytes});
     Reply(id, now).set_created(true);
   }
 
@@ -156,7 +181,7 @@ class Watches final : public ValueStream {
       etcd::WatchResponse& response = Reply(id, values.revision());
       response.set_canceled(true);
       response.set_compact_revision(values.compacted());
-      watches_.erase(found);
+      Erase(found);
       return;
     }
     more_ = more_ || news.more;
@@ -190,6 +215,7 @@ class Watches final : public ValueStream {
 
   const Clock& clock_;
   std::map<std::int64_t, Watch> watches_ GUARDED_BY(mutex_);
+  std::size_t key_bytes_ GUARDED_BY(mutex_) = 0;  // The sum over watches_.
   std::int64_t next_id_ GUARDED_BY(mutex_) = 0;
   // Ready to be sent. No more than came of one request, or of one look at one watch.
   std::deque<etcd::WatchResponse> replies_ GUARDED_BY(mutex_);

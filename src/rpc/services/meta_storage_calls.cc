@@ -41,11 +41,13 @@ bool HasResult(const ValueOutcome& outcome, meta::ResponseHeader* header) {
 Status Get(const meta::GetRequest& request, const placement::State& state,
            meta::GetResponse* response) {
   if (request.key().empty()) return Status(Code::kInvalidArgument, "key is not provided");
-  const ValueOutcome outcome = placement::ReadTxn(
-      state.values,
-      Alone(placement::ReadValues{.keys = {.key = request.key(), .end = request.range_end()},
-                                  .revision = request.revision(),
-                                  .limit = request.limit()}));
+  RUTILE_ASSIGN_OR_RETURN(
+      const ValueOutcome outcome,
+      placement::ReadTxn(
+          state.values,
+          Alone(placement::ReadValues{.keys = {.key = request.key(), .end = request.range_end()},
+                                      .revision = request.revision(),
+                                      .limit = request.limit()})));
   if (!HasResult(outcome, response->mutable_header())) return {};
   const placement::ValueResult& found = outcome.result.results.front();
   for (const placement::ValuePtr& pair : found.pairs) FillPair(*pair, response->add_kvs());
@@ -80,7 +82,8 @@ class MetaWatch final : public ValueStream {
 
   // The first request counts; a client has no other.
   void Begin(const meta::WatchRequest& request) {
-    const Status status = CheckCluster(request.header().cluster_id(), placement().cluster());
+    Status status = CheckCluster(request.header().cluster_id(), placement().cluster());
+    if (status.ok()) status = CheckSize(request);
     if (!status.ok()) return sender().Finish(status);
     {
       MutexLock lock(mutex_);

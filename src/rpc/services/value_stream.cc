@@ -2,6 +2,8 @@
 
 #include <google/protobuf/message_lite.h>
 
+#include "base/exceptions.h"
+
 namespace rutile::rpc {
 
 void ValueStream::OnLeaderLost() {
@@ -25,6 +27,14 @@ void ValueStream::Close() {
 }
 
 void ValueStream::Pump() {
+  Status status = CatchExceptions("sending the events of a watch", [this] { SendPending(); });
+  if (status.ok()) return;
+  // Events may have been lost, so the stream cannot continue.
+  Close();
+  sender_->Finish(std::move(status));
+}
+
+void ValueStream::SendPending() {
   {
     MutexLock lock(mutex_);
     again_ = true;

@@ -49,6 +49,9 @@ class ValueStream : public placement::ValueWatcher {
   // Waiting for the client: then it is asked whether it wants more.
   static constexpr std::size_t kEnoughBytes = 1u << 20;
 
+  // Does the work of Pump(), which catches its exceptions.
+  void SendPending();
+
   placement::Placement& placement_;
   const std::shared_ptr<StreamSender> sender_;
   bool pumping_ GUARDED_BY(mutex_) = false;
