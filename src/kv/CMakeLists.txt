@@ -16,5 +16,6 @@ rutile_test(kv
           pessimistic_counters_test.cc pessimistic_locks_test.cc raw_kv_test.cc read_admission_test.cc
           region_flashback_test.cc replica_comparison_test.cc resolved_timestamps_test.cc shared_locks_test.cc split_keys_test.cc
           imports_test.cc raw_cuts_test.cc txn_export_test.cc time_limit_test.cc txn_async_test.cc txn_kv_test.cc
+          request_cost_test.cc
   DEPS kv engine_testing)
 set_tests_properties(kv PROPERTIES COST 100)  # It takes longest, so it begins first.

@@ -328,6 +328,7 @@ void TxnKv::BatchGet(const store::RequestHeader& header, std::vector<std::string
                   if (auto error = KeyOutside(data.region, key)) return *std::move(error);
                   if (auto locked = FindLock(met, key)) {
                     items.emplace_back(*std::move(locked));
+                    CountItem(items.back(), *data.turn);
                     continue;
                   }
                   data.turn->LookUp(0);
@@ -336,6 +337,7 @@ void TxnKv::BatchGet(const store::RequestHeader& header, std::vector<std::string
                   if (!answer.ok()) return answer.status();
                   if (auto* locked = std::get_if<mvcc::KeyIsLocked>(&answer.value())) {
                     items.emplace_back(std::move(*locked));
+                    CountItem(items.back(), *data.turn);
                     continue;
                   }
                   auto& found = std::get<std::optional<mvcc::Found>>(answer.value());
@@ -423,7 +425,7 @@ void TxnKv::ScanLocks(const store::RequestHeader& header, mvcc::LockScan scan,
         if (!found.ok()) return found.status();
         scan.limit -= found.value().locks.size();
         for (mvcc::KeyIsLocked& lock : found.value().locks) {
-          data.turn->Keep(sizeof(lock) + lock.key.size() + lock.lock.primary.size());
+          data.turn->Keep(sizeof(lock) + lock.key.size() + HeapBytesOf(lock.lock));
           locks.push_back(std::move(lock));
         }
         scan.lower = std::move(found.value().next);

@@ -4,9 +4,11 @@
 #include <utility>
 
 #include "base/buggify.h"
+#include "base/exceptions.h"
 #include "base/probe.h"
 #include "codec/keys.h"
 #include "codec/memcomparable.h"
+#include "kv/metered_snapshot.h"
 #include "kv/safe_point.h"
 #include "store/busy_backoff.h"
 #include "store/command.h"
@@ -69,6 +71,7 @@ void TxnScheduler::Run(const store::RequestHeader& header, std::vector<std::stri
 }
 
 std::optional<TxnScheduler::Admitted> TxnScheduler::Admit(Command& command) {
+  const AbortOnException guard("acquiring latches");
   MutexLock lock(mutex_);
   if (commands_.size() >= RoomFor(command.header)) return std::nullopt;
   const txn::CommandId id(++last_id_);
@@ -126,7 +129,16 @@ void TxnScheduler::Begin(txn::CommandId id) {
   header.from_follower = false;
   store_.Read(header, [this, id](const store::ReadView* view, const store::RegionError* error) {
     if (error != nullptr) return Finish(id, *error);
-    Evaluate(id, *view);
+    Status status =
+        CatchExceptions("evaluating a transactional command", [&] { Evaluate(id, *view); });
+    if (status.ok()) return;
+    // Nothing was proposed: an exception from there on stops the process. Unless the command was
+    // being answered, it still holds its latches.
+    {
+      MutexLock lock(mutex_);
+      if (!commands_.contains(id)) return;
+    }
+    Finish(id, std::move(status));
   });
 }
 
@@ -148,7 +160,8 @@ void TxnScheduler::Evaluate(txn::CommandId id, const store::ReadView& view) {
   }
   const RegionId region = view.region.id;
   const Term term = command.header.term;
-  mvcc::Reader reader(view.snapshot, marks.value().safe_point,
+  const MeteredSnapshot snapshot(view.snapshot, {});
+  mvcc::Reader reader(snapshot, marks.value().safe_point,
                       memory_locks_.Find(region, term, command.keys));
   Result<Plan> plan = command.action(reader);
   if (!plan.ok()) return Finish(id, store::OrComeAgain(view.region, Ending(plan.status())));
@@ -169,6 +182,7 @@ void TxnScheduler::Evaluate(txn::CommandId id, const store::ReadView& view) {
 bool TxnScheduler::StaysInMemory(const Command& command, const mvcc::Reader& reader,
                                  const Plan& plan) {
   if (!plan.may_stay_in_memory) return false;
+  const AbortOnException guard("changing the locks in memory");
   const store::RequestHeader& header = command.header;
   const bool stays = !reader.has_met_stored_lock() &&
                      memory_locks_.Apply(header.region, header.term, plan.changes);
@@ -226,6 +240,7 @@ TxnScheduler::Done TxnScheduler::TakeUndecided(txn::CommandId id) {
 void TxnScheduler::Finish(txn::CommandId id, Ending ending) {
   Command& command = Find(id);
   if (std::holds_alternative<Finished>(ending)) {
+    const AbortOnException guard("finishing a transactional command");
     memory_locks_.Forget(command.header.region, command.header.term, command.written_over);
     if (command.finished) command.finished();
   }

@@ -102,9 +102,18 @@ Result<bool> TxnWalk::GoOn(store::ReadTurn& turn) {
   return true;
 }
 
+std::size_t HeapBytesOf(const mvcc::Lock& lock) {
+  std::size_t bytes = lock.primary.size() + (lock.short_value ? lock.short_value->size() : 0);
+  for (const std::string& key : lock.secondaries) bytes += sizeof(std::string) + key.size();
+  for (const mvcc::Lock& holder : lock.holders) bytes += sizeof(holder) + HeapBytesOf(holder);
+  return bytes;
+}
+
 void CountItem(const mvcc::Scanner::Item& item, store::ReadTurn& turn) {
   const auto* pair = std::get_if<mvcc::Scanner::Pair>(&item);
-  const std::size_t bytes = KeyOf(item).size() + (pair == nullptr ? 0 : pair->value.size());
+  const std::size_t bytes =
+      KeyOf(item).size() +
+      (pair != nullptr ? pair->value.size() : HeapBytesOf(std::get<mvcc::KeyIsLocked>(item).lock));
   turn.Step(bytes);
   turn.Keep(sizeof(item) + bytes);
 }

@@ -31,6 +31,10 @@ class TxnWalk {
   TxnKv::Items items_;
 };
 
+// Returns the bytes that a lock holds outside of its own object. The lock of a primary key can list
+// megabytes of secondary keys.
+std::size_t HeapBytesOf(const mvcc::Lock& lock);
+
 // Counts what a turn has added to its answer.
 void CountItem(const mvcc::Scanner::Item& item, store::ReadTurn& turn);
 

@@ -28,11 +28,16 @@ Result<LocksFound> ScanSomeLocks(const engine::Snapshot& snapshot, const LockSca
   if (within.lower >= within.upper) return found;
   const std::unique_ptr<engine::Iterator> iterator =
       snapshot.NewIterator(engine::Family::kLock, std::move(within));
+  // A caller that scans in parts also gets large locks in parts.
+  constexpr std::size_t kPartBytes = std::size_t{1} << 20;
+  const bool is_in_parts = max_looked_at != SIZE_MAX;
+  std::size_t bytes = 0;
   for (iterator->Seek(""); iterator->Valid(); iterator->Next()) {
-    if (max_looked_at-- == 0) {
+    if (max_looked_at-- == 0 || (is_in_parts && bytes >= kPartBytes)) {
       RUTILE_ASSIGN_OR_RETURN(found.next, UserKeyOf(iterator->key()));
       break;
     }
+    bytes += iterator->value().size();
     RUTILE_ASSIGN_OR_RETURN(Lock lock, DecodeLock(iterator->value()));
     std::vector<Lock> of_key = std::move(lock.holders);
     if (lock.kind != Lock::Kind::kShared) of_key.push_back(std::move(lock));

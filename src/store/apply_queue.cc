@@ -43,6 +43,12 @@ void Add(const engine::WriteBatch::Change& change, engine::WriteBatch* batch) {
   }
 }
 
+std::size_t ResultBytes(const WriteOutcome& outcome) {
+  const auto* result = std::get_if<CommandResult>(&outcome);
+  if (result == nullptr) return 0;
+  return result->payload.size() + (result->previous ? result->previous->size() : 0);
+}
+
 // Placement's commands have formats of their own, and its keys are nobody else's.
 bool IsSplitOf(const Region& region, const Entry& entry) {
   return entry.type == EntryType::kNormal && region.id >= kFirstUserRegion &&
@@ -104,6 +110,16 @@ class ApplyQueue::Batch final : public ApplyBatch {
     return {};
   }
 
+  // Counts a result that waits for the batch to be written. Returns true, and starts from zero,
+  // when those that wait are large enough to be delivered now.
+  bool AddResult(std::size_t bytes) {
+    constexpr std::size_t kMaxWaitingResultBytes = std::size_t{4} << 20;
+    result_bytes_ += bytes;
+    if (result_bytes_ < kMaxWaitingResultBytes) return false;
+    result_bytes_ = 0;
+    return true;
+  }
+
   bool has_marks() const { return has_marks_; }
   // Instead of Flush(), between two entries: the caller writes them.
   engine::WriteBatch Release() {
@@ -141,6 +157,7 @@ class ApplyQueue::Batch final : public ApplyBatch {
   std::size_t complete_ = 0;  // So many of the changes are of whole entries.
   LogId reached_ = queue_.applied_;
   bool has_marks_ = false;
+  std::size_t result_bytes_ = 0;
 };
 
 ApplyQueue::ApplyQueue(const Options& options, Region as_applied, engine::KvEngine& engine,
@@ -512,8 +529,17 @@ Status ApplyQueue::ApplyEntries(Work& work, Batch& batch, std::vector<Answer>& a
     if (!reshaped_.empty()) RUTILE_RETURN_IF_ERROR(EndReshaping(batch));
     RUTILE_RETURN_IF_ERROR(LookNow(batch));
     if (proposal != work.proposals.end() && proposal->id == entry.id) {
+      const bool is_due = batch.AddResult(ResultBytes(outcome));
       answers.push_back({std::move(proposal->done), std::move(outcome)});
       ++proposal;
+      // A small entry can have a large result, such as the previous value of a compare-and-swap.
+      if (is_due) {
+        RUTILE_RETURN_IF_ERROR(batch.Flush());
+        TellRegion();
+        callbacks_.on_applied(applied_.index);
+        for (Answer& answer : answers) answer.done(std::move(answer.outcome));
+        answers.clear();
+      }
     }
     if (batch.changes().size_bytes() >= options_.max_batch_bytes ||
         RUTILE_BUGGIFY("buggify store: what was applied is written early")) {

@@ -505,5 +505,13 @@ TEST_F(ApplyQueueDeathTest, ARepetitionOrAGapIsNotApplied) {
   EXPECT_DEATH(push(Id(2, 2), Id(3, 2)), "does not continue");
 }
 
+TEST_F(ApplyQueueTest, LargeResultsAreDeliveredBeforeMoreEntriesAreApplied) {
+  Push({"put " + std::string(std::size_t{4} << 20, 'v'), "previous", "put last"});
+  world_.RunFor(Seconds(1));
+  for (std::string& event : events_) event.resize(std::min<std::size_t>(event.size(), 10));
+  EXPECT_THAT(events_,
+              ElementsAre("applied 2", "answered 1", "answered 2", "applied 3", "answered 3"));
+}
+
 }  // namespace
 }  // namespace rutile::store

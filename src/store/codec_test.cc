@@ -233,5 +233,13 @@ TEST(HardStateCodec, OfAnImpairedReplicaIsLonger) {
   EXPECT_FALSE(DecodeHardState(bytes.substr(0, 4)).ok());
 }
 
+TEST(PeerMessageLimits, AnAbsurdNumberOfPeersIsRefused) {
+  SnapshotPart part;
+  for (std::uint64_t i = 1; i <= 1024; ++i) part.meta.configuration.voters.emplace_back(i);
+  EXPECT_TRUE(DecodePeerMessage(Encode(part)).ok());
+  part.meta.configuration.voters.emplace_back(1025);
+  EXPECT_FALSE(DecodePeerMessage(Encode(part)).ok());
+}
+
 }  // namespace
 }  // namespace rutile::store

@@ -3,6 +3,7 @@
 #include <string>
 #include <utility>
 
+#include "base/exceptions.h"
 #include "store/busy_backoff.h"
 
 namespace rutile::store {
@@ -39,6 +40,7 @@ void LongReads::Add(Read read, const ReadTurn& first) {
 }
 
 void LongReads::Enqueue(Waiting waiting) {
+  const AbortOnException guard("queueing a long read");
   {
     MutexLock lock(mutex_);
     waiting_.push_back(std::move(waiting));
@@ -48,7 +50,8 @@ void LongReads::Enqueue(Waiting waiting) {
 }
 
 void LongReads::TakeTurn() {
-  {
+  // An exception destroys the reader, which fails its call. The other reads continue.
+  static_cast<void>(CatchExceptions("serving a long read", [this] {
     Waiting next;
     {
       MutexLock lock(mutex_);
@@ -72,7 +75,7 @@ void LongReads::TakeTurn() {
       MutexLock lock(mutex_);
       waiting_.push_back(std::move(next));
     }
-  }
+  }));
   {
     MutexLock lock(mutex_);
     has_duty_ = !waiting_.empty();

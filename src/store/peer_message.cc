@@ -37,6 +37,18 @@ enum Field : std::uint8_t {
 };
 enum Flag : std::uint8_t { kGranted = 1, kTransfer = 2, kRejected = 4, kQuiet = 8, kImpaired = 16 };
 
+// These are far above what any store sends. An element takes many times its encoded size in memory.
+constexpr std::uint64_t kMaxPeersInMessage = 1024;
+constexpr std::uint64_t kMaxEntriesInMessage = 1u << 20;
+
+// Reads the length of a list. One above `limit` fails the reader and reads as zero.
+std::uint64_t GetListLength(codec::Reader& reader, std::uint64_t limit) {
+  const std::uint64_t length = reader.Varint();
+  if (length <= limit) return length;
+  static_cast<void>(reader.Raw(reader.rest().size() + 1));
+  return 0;
+}
+
 void PutLogId(std::string* out, const LogId& id) {
   codec::PutVarint(out, id.term.value());
   codec::PutVarint(out, id.index.value());
@@ -65,7 +77,7 @@ void PutPeers(std::string* out, const raft::PeerIds& peers) {
 
 raft::PeerIds GetPeers(codec::Reader& reader) {
   raft::PeerIds peers;
-  const std::uint64_t count = reader.Varint();
+  const std::uint64_t count = GetListLength(reader, kMaxPeersInMessage);
   for (std::uint64_t i = 0; i < count && reader.ok(); ++i) peers.emplace_back(reader.Varint());
   return peers;
 }
@@ -95,7 +107,7 @@ void PutSlice(std::string* out, const LogSlice& slice) {
 LogSlice GetSlice(codec::Reader& reader, LogMemory* memory) {
   LogSlice slice;
   slice.prev = GetLogId(reader);
-  const std::uint64_t count = reader.Varint();
+  const std::uint64_t count = GetListLength(reader, kMaxEntriesInMessage);
   if (count == 0) return slice;
   const std::string_view rest = reader.rest();
   // No entry takes less than three bytes, whatever the message says of how many there are.

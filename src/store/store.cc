@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/buggify.h"
+#include "base/exceptions.h"
 #include "base/probe.h"
 
 namespace rutile::store {
@@ -189,6 +190,7 @@ void Store::WritePayload(const RequestHeader& header, std::string payload, Write
   if (replica == nullptr) return done(RegionError(RegionNotFound{header.region}));
   CountRequest(*replica);
   if (header.trace) header.trace->Enter(RequestTrace::Stage::kQueue, parts_.clock.Now());
+  const AbortOnException guard("handing a write to the Raft log");
   replica->Write({.payload = std::move(payload),
                   .epoch = header.epoch,
                   .peer = header.peer,
@@ -356,6 +358,7 @@ void Store::Receive(StoreId from, std::string_view bytes) {
                {"from", ToString(from)}, {"error", decoded.status().ToString()});
     return;
   }
+  const AbortOnException guard("handling a message from another store");
   PeerMessage message = std::move(decoded).value();
   if (auto* envelope = std::get_if<RaftEnvelope>(&message)) {
     // Snapshots come as parts; the order to install one is given only here.

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "base/buggify.h"
+#include "base/exceptions.h"
 #include "base/probe.h"
 #include "store/store.h"
 
@@ -145,9 +146,12 @@ void Store::ServeRead(Replica& replica, const RequestHeader& header, Reader read
                        .answer = std::move(answer)};
     parts_.executors.reads->Post(
         [this, read = std::move(read), reader = std::move(reader)]() mutable {
-          ServeConfirmed(std::move(read), std::move(reader));
+          // An exception destroys the reader, which fails its call.
+          static_cast<void>(CatchExceptions(
+              "serving a read", [&] { ServeConfirmed(std::move(read), std::move(reader)); }));
         });
   };
+  const AbortOnException guard("queueing a read");
   replica.Read(std::move(request));
 }
 
@@ -181,14 +185,16 @@ void Store::CatchUp(RegionId region, UniqueFunction<void(std::optional<RegionErr
   if (replica == nullptr) return done(RegionNotFound{region});
   const Term ready = replica->ready_term();
   if (ready != Term() && LeaseHolds(replica->gate(), ready)) return done(std::nullopt);
-  replica->Read({.from_follower = true,
-                 .done = [this, done = std::move(done)](std::optional<RegionError> error,
-                                                        const std::string&) mutable {
-                   parts_.executors.reads->Post(
-                       [error = std::move(error), done = std::move(done)]() mutable {
-                         done(std::move(error));
-                       });
-                 }});
+  const AbortOnException guard("queueing a read");
+  replica->Read(
+      {.from_follower = true,
+       .done = [this, done = std::move(done)](std::optional<RegionError> error,
+                                              const std::string&) mutable {
+         parts_.executors.reads->Post([error = std::move(error), done = std::move(done)]() mutable {
+           static_cast<void>(CatchExceptions(
+               "serving a read", [&] { std::exchange(done, nullptr)(std::move(error)); }));
+         });
+       }});
 }
 
 }  // namespace rutile::store

@@ -71,6 +71,16 @@ txn::PrewriteRequest::Assertions LevelOf(kvrpcpb::AssertionLevel level) {
   }
 }
 
+// Each lock, and each conflict error, holds a copy of the primary key.
+Status CheckPrimaryCopies(const std::string& primary, int keys) {
+  constexpr std::size_t kMaxBytes = std::size_t{64} << 20;
+  if (primary.size() * static_cast<std::size_t>(keys) <= kMaxBytes) return {};
+  return Status(Code::kInvalidArgument, std::to_string(keys) + " locks with a primary key of " +
+                                            std::to_string(primary.size()) +
+                                            " bytes take more than " + std::to_string(kMaxBytes) +
+                                            " bytes; send fewer keys at once");
+}
+
 Result<std::vector<txn::Mutation>> ToMutations(
     const google::protobuf::RepeatedPtrField<kvrpcpb::Mutation>& mutations) {
   std::vector<txn::Mutation> out;
@@ -112,6 +122,7 @@ Result<mvcc::View> ToView(const kvrpcpb::Context& context, std::uint64_t version
 }
 
 Result<txn::PrewriteRequest> ToPrewrite(const kvrpcpb::PrewriteRequest& request) {
+  RUTILE_RETURN_IF_ERROR(CheckPrimaryCopies(request.primary_lock(), request.mutations_size()));
   // Who meets the locks of a small transaction ends them one by one. Some clients do not say.
   const auto least_keys = static_cast<std::uint64_t>(request.mutations_size());
   txn::PrewriteRequest out{.primary = request.primary_lock(),
@@ -131,6 +142,7 @@ Result<txn::PrewriteRequest> ToPrewrite(const kvrpcpb::PrewriteRequest& request)
 }
 
 Result<txn::PrewriteRequest> ToPrewrite(const kvrpcpb::FlushRequest& request) {
+  RUTILE_RETURN_IF_ERROR(CheckPrimaryCopies(request.primary_key(), request.mutations_size()));
   if (request.generation() == 0) {
     return Status(Code::kInvalidArgument, "a flush of generation zero; the first is one");
   }
@@ -150,6 +162,7 @@ Result<txn::PrewriteRequest> ToPrewrite(const kvrpcpb::FlushRequest& request) {
 }
 
 Result<kv::LockRequest> ToLockRequest(const kvrpcpb::PessimisticLockRequest& request) {
+  RUTILE_RETURN_IF_ERROR(CheckPrimaryCopies(request.primary_lock(), request.mutations_size()));
   kv::LockRequest out{
       .lock = {.primary = request.primary_lock(),
                .start = Timestamp(request.start_version()),
