@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/exceptions.h"
 #include "base/mutex.h"
 #include "base/random.h"
 #include "client/garbage_keeper.h"
@@ -386,6 +387,10 @@ void Server::Parts::Watch() {
   settings_->Take(*node_->placement().View()->settings);
   if (certificates_ != nullptr) certificates_->Look(options_.advertise);
   if (encryption_ != nullptr) encryption_->Rotate(logger_);
+  if (const std::optional<std::string> exception = TakeLastCaughtException()) {
+    RUTILE_LOG(logger_, kError, "a call failed with an exception", {"error", *exception},
+               {"total", std::to_string(CaughtExceptionCount())});
+  }
   operator_executor_.PostAfter(kWatchEvery, [this] { Watch(); });
 }
 

@@ -43,6 +43,7 @@ rutile_library(rpc
           cluster_page.cc connection_limit.cc forwarder.cc garbage_report.cc h2_server.cc health.cc http_status.cc listener.cc
           membership_calls.cc node_changes.cc node_metrics.cc node_service.cc page_frame.cc pd_fixed_routes.cc pd_json.cc
           pd_routes.cc peer_transport.cc plain_http.cc server_connection.cc split_calls.cc status_page.cc
+          element_count.cc
   DEPS base codec env crypto pairs raft wal engine store kv placement client access node proto rpc_seam rpc_services rpc_wire
   LIBS ${HTTPLIB} Nghttp2::nghttp2 nlohmann_json::nlohmann_json)
 
@@ -66,6 +67,6 @@ rutile_test(queries
 rutile_test(wire
   SOURCES testing/certificates.cc testing/grpc_channel.cc testing/grpc_server.cc testing/grpc_wire.cc
           testing/send_queue.cc call_test.cc forwarder_test.cc message_reader_test.cc peer_transport_test.cc
-          server_test.cc split_calls_test.cc stream_test.cc tls_test.cc wire_test.cc
+          server_test.cc split_calls_test.cc stream_test.cc tls_test.cc wire_test.cc request_limits_test.cc
   DEPS base env proto rpc
   LIBS gRPC::grpc++ Nghttp2::nghttp2 OpenSSL::SSL ZLIB::ZLIB)

@@ -15,6 +15,7 @@
 
 #include "proto/tikvpb.pb.h"
 #include "rpc/node_testing.h"
+#include "rpc/services/batch_answers.h"
 
 namespace rutile::rpc {
 namespace {
@@ -313,6 +314,42 @@ TEST_F(BatchTest, ReadsOfALargeMessageWaitBehindOthers) {
     parts.Proceed();
   }
   stream->OnClosed(Status());
+}
+
+TEST_F(BatchTest, AnExceptionFailsOneCommandOfTheStream) {
+  TxnService throwing(node_->node().txn(),
+                      {.shares_locks = []() -> bool { throw std::bad_alloc(); }});
+  TxnService* const regular = std::exchange(txn_, &throwing);
+  Serve();
+  txn_ = regular;
+  Command prewrite;
+  prewrite.mutable_prewrite()->add_mutations()->set_op(kvrpcpb::SharedLock);
+  Send({prewrite, Get("absent")});
+  const std::vector<Answer> answers = Receive(2);
+  EXPECT_TRUE(answers[0].prewrite().region_error().has_undetermined_result());
+  EXPECT_TRUE(answers[1].rawget().not_found());
+}
+
+TEST_F(BatchTest, AMessageWithTooManyCommandsEndsTheStream) {
+  Serve({.message_commands = 3});
+  Send(std::vector<Command>(4, Put("many", 400'000)));
+  EXPECT_EQ(client_->closed.Take().code(), Code::kResourceExhausted);
+}
+
+TEST_F(BatchTest, LargeAnswersTurnIntoBusyUnderOverload) {
+  // These answers wait for their IDs, which are at the end of their message.
+  const BatchLimits limits = {.stream_answers = 10'000, .node_answers_hard = 10'000};
+  const auto quotas = std::make_shared<BatchQuotas>(limits);
+  BatchAnswers answers(nullptr, *store_, quotas, limits);
+  const auto message = std::make_shared<BatchAnswers::Unnamed>();
+  for (std::uint64_t i = 0; i < 2; ++i) {
+    auto answer = std::make_unique<Answer>();
+    answer->mutable_pessimisticlock()->add_values(std::string(20'000, 'v'));
+    answers.Expect();
+    answers.Add({.id = i, .message = message}, std::move(answer), {});
+  }
+  EXPECT_EQ(message->answers[0]->pessimisticlock().values_size(), 1);
+  EXPECT_TRUE(message->answers[1]->pessimisticlock().region_error().has_server_is_busy());
 }
 
 TEST_F(BatchTest, RequestsWithoutTheirIdsEndTheStream) {

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/exceptions.h"
+
 namespace rutile::rpc {
 
 namespace {
@@ -20,7 +22,12 @@ ServerMetrics::ServerMetrics()
       refused_(registry_.AddCounter("rutile_server_refused_connections_total",
                                     "Connections that were refused for want of room.")),
       requests_(registry_.AddCounter("rutile_server_requests_total",
-                                     "Calls of clients, and messages on their streams.")) {}
+                                     "Calls of clients, and messages on their streams.")) {
+  registry_.AddCallback(
+      MetricRegistry::Kind::kCounter, "rutile_server_exceptions_total",
+      "Library exceptions, such as failed allocations, that failed a call instead of the process.",
+      [] { return static_cast<double>(CaughtExceptionCount()); });
+}
 
 ConnectionLimit::ConnectionLimit(std::size_t most, std::function<void(std::string_view)> log,
                                  ServerMetrics* metrics)

@@ -8,10 +8,13 @@
 #include "codec/api_version.h"
 #include "kv/split_keys.h"
 #include "proto/rutile/node.pb.h"
+#include "rpc/services/split_limits.h"
 #include "store/member_change.h"
 
 namespace rutile::rpc {
 namespace {
+
+constexpr int kMaxMemberSteps = 64;
 
 store::MemberStep ToStep(const MemberStep& step) {
   using Kind = store::MemberStep::Kind;
@@ -80,6 +83,11 @@ void NodeService::ChangeMembers(const ChangeMembersRequest& request,
                         " keeps the members that the cluster chooses for placement");
     return done();
   }
+  if (request.steps_size() > kMaxMemberSteps) {
+    response->set_error("a membership change has at most " + std::to_string(kMaxMemberSteps) +
+                        " steps");
+    return done();
+  }
   std::vector<store::MemberStep> steps;
   for (const MemberStep& step : request.steps()) {
     steps.push_back(ToStep(step));
@@ -115,6 +123,9 @@ void NodeService::SplitRegion(const SplitRegionRequest& request, SplitRegionResp
   };
   const store::RequestHeader header{.region = RegionId(request.region_id())};
   if (!request.has_key()) return node_.splitter().SplitInHalf(header, std::move(answer));
+  if (Status status = CheckSplitKeys(std::vector{request.key()}); !status.ok()) {
+    return answer(std::move(status));
+  }
   // Beside a border that they cannot read, clients would fail for good.
   const bool is_encoded = node_.identity().api == codec::ApiVersion::kV2 ||
                           kv::NeedsEncodedBorders(*node_.engine().GetSnapshot());

@@ -38,6 +38,12 @@ struct ServerOptions {
   // that is taken in parts (PartTaker), the largest field. Sixteen mebibytes of payload and some
   // room for what is around it.
   std::size_t max_receive_bytes = (16u << 20) + (64u << 10);
+  // The repeated, nested and unknown fields of one message: see CheckElementCount.
+  std::size_t max_request_elements = 500'000;
+  // Large requests that are arriving or being served, on the node and as the share of one
+  // connection: see RequestMemory.
+  std::size_t request_bytes = 512u << 20;
+  std::size_t connection_request_bytes = 64u << 20;
   // A stream whose client lets this much wait is not read from until that is gone.
   std::size_t stream_pause_bytes = 4u << 20;
   // A stream whose client lets this much wait is ended.
@@ -46,6 +52,9 @@ struct ServerOptions {
   // is less. So has one that lets anything wait while all together have the other.
   std::size_t connection_unsent_bytes = 64u << 20;
   std::size_t unsent_bytes = 512u << 20;
+  // Calls that are already under way can exceed those limits. From this total on, a connection that
+  // is over its own limit loses each large response. At twice this total every connection does.
+  std::size_t drop_unsent_bytes = 512u << 20;
   // The requests of calls that wait for that, of all clients. More are refused.
   std::size_t put_off_bytes = 64u << 20;
   // Connections at once, of clients and of other nodes (ConnectionLimit); 0: there is no limit.

@@ -7,9 +7,11 @@
 #include <utility>
 #include <variant>
 
+#include "base/exceptions.h"
 #include "base/mutex.h"
 #include "base/printable.h"
 #include "env/posix/posix_clock.h"
+#include "rpc/element_count.h"
 #include "rpc/guard.h"
 #include "rpc/plain_http.h"
 #include "rpc/services/slow_requests.h"
@@ -26,13 +28,28 @@ constexpr Duration kSilenceOfNodes = Seconds(5);
 // What nodes and their operators ask.
 constexpr std::string_view kNodeCalls = "/rutile.";
 constexpr std::string_view kStoreCalls = "/tikvpb.Tikv/";
+constexpr std::string_view kPeerStream = "/rutile.Node/Peer";
+// A response up to this size is never dropped under overload.
+constexpr std::size_t kSmallResponseBytes = std::size_t{4} << 10;
+
+Status TooManyRequestBytes() {
+  return Status(Code::kUnavailable, "the node holds too many large requests; send fewer at once");
+}
+
+// gRPC defines this code as the one after which a write may have taken effect.
+Status ResponseDropped() {
+  return Status(Code::kDeadlineExceeded,
+                "the call was carried out, but its response was dropped: too many responses wait "
+                "for their clients to read them");
+}
 
 // With gRPC's UNAUTHENTICATED or PERMISSION_DENIED.
 void Deny(H2Stream& stream, const Caller::Denial& denial) {
   stream.EndWithCode(denial.is_unknown ? "16" : "7", PercentEncode(denial.why));
 }
 
-Status Decode(std::string_view bytes, Message* message) {
+Status Decode(std::string_view bytes, std::size_t max_elements, Message* message) {
+  RUTILE_RETURN_IF_ERROR(CheckElementCount(*message, bytes, max_elements));
   if (message->ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) return Status();
   return Status(Code::kInternal,
                 std::to_string(bytes.size()) + " bytes that are not a " + message->GetTypeName());
@@ -42,31 +59,41 @@ Status Decode(std::string_view bytes, Message* message) {
 class UnaryCall final : public Done::Call, public std::enable_shared_from_this<UnaryCall> {
  public:
   // NOLINTNEXTLINE(cppcoreguidelines-pro-type-member-init): block_ is the arena's to fill.
-  UnaryCall(H2Stream& stream, posix::EventLoop& loop, ServerShared& shared,
-            std::shared_ptr<const Caller> caller)
+  UnaryCall(H2Stream& stream, ServerConnection& connection, std::shared_ptr<const Caller> caller)
       : stream_(&stream),
-        loop_(loop),
-        open_(&shared.calls),
-        slow_(shared.options.slow),
-        caller_(std::move(caller)) {}
+        connection_(connection),
+        loop_(connection.loop()),
+        open_(&connection.shared().calls),
+        slow_(connection.shared().options.slow),
+        caller_(std::move(caller)),
+        unsent_(connection.shared().unsent),
+        max_unsent_bytes_(2 * connection.shared().options.drop_unsent_bytes),
+        request_charge_(connection.request_memory()) {}
 
   // Owner. `bytes` is the request; the client waits for so long, or, when that is 0, for ever.
   void Run(const std::string& path, const Methods::Unary& method, std::string_view bytes,
            Duration timeout) {
     Message* request = method.request->New(&arena_);
-    if (Status status = Decode(bytes, request); !status.ok()) return stream_->EndWithStatus(status);
+    const std::size_t max_elements = connection_.shared().options.max_request_elements;
+    if (Status status = Decode(bytes, max_elements, request); !status.ok()) {
+      return stream_->EndWithStatus(status);
+    }
+    // The bytes of long strings are outside of the arena.
+    if (!request_charge_.Resize(bytes.size() + arena_.SpaceAllocated())) {
+      return stream_->EndWithStatus(TooManyRequestBytes());
+    }
     if (const auto denial = caller_ ? caller_->Admit(path, request) : std::nullopt) {
       return Deny(*stream_, *denial);
     }
     if (timeout > Duration() && method.limit_time != nullptr) method.limit_time(request, timeout);
     response_ = method.response->New(&arena_);
-    open_->Add();
-    has_begun_ = true;
-    self_ = shared_from_this();
     if (slow_ != nullptr && path.starts_with(kStoreCalls)) {
       trace_ = slow_->Begin();
       name_ = path.substr(kStoreCalls.size());
     }
+    open_->Add();
+    has_begun_ = true;
+    self_ = shared_from_this();
     const RequestTrace::Scope scope(trace_);
     method.handle(*request, response_, Done(this));
   }
@@ -76,9 +103,11 @@ class UnaryCall final : public Done::Call, public std::enable_shared_from_this<U
   void Complete(Status status) override {
     const std::shared_ptr<UnaryCall> stay = std::move(self_);
     if (trace_) slow_->End(*trace_, name_);
-    if (status.ok()) status = AppendFramed(*response_, &answer_);
-    // Not twice until the client has it.
-    if (answer_.size() > kLargeAnswer) arena_.Reset();
+    if (status.ok()) {
+      const Status caught = CatchExceptions("encoding the response of a call that was carried out",
+                                            [&] { status = Encode(); });
+      if (!caught.ok()) status = caught;
+    }
     status_ = std::move(status);
     {
       // Under the lock, so that the loop is there: the stream ends before it goes.
@@ -108,10 +137,30 @@ class UnaryCall final : public Done::Call, public std::enable_shared_from_this<U
   static constexpr std::size_t kArenaBytes = 1024;
   static constexpr std::size_t kLargeAnswer = std::size_t{64} << 10;
 
+  // A large response counts as unsent from here on, because the loop may be slow to take it.
+  Status Encode() {
+    RUTILE_RETURN_IF_ERROR(AppendFramed(*response_, &answer_));
+    if (answer_.size() <= kSmallResponseBytes) return {};
+    // Not twice until the client has it.
+    if (answer_.size() > kLargeAnswer) {
+      arena_.Reset();
+      request_charge_.Resize(0);
+    }
+    answer_charge_ = QuotaCharge::Try(*unsent_, answer_.size(), max_unsent_bytes_);
+    if (answer_charge_) return {};
+    std::string().swap(answer_);
+    return ResponseDropped();
+  }
+
   void Answer() {
     H2Stream* stream = stream_;
     if (stream == nullptr) return;
     Close();
+    answer_charge_.reset();
+    if (status_.ok() && !connection_.MayQueue(answer_.size())) {
+      std::string().swap(answer_);
+      status_ = ResponseDropped();
+    }
     if (status_.ok()) {
       stream->StartResponse();
       stream->Write(std::move(answer_));
@@ -119,11 +168,16 @@ class UnaryCall final : public Done::Call, public std::enable_shared_from_this<U
     stream->EndWithStatus(status_);
   }
 
-  H2Stream* stream_;  // Owner. Null once closed.
+  H2Stream* stream_;              // Owner. Null once closed.
+  ServerConnection& connection_;  // Valid while stream_ is.
   posix::EventLoop& loop_;
   OpenCalls* const open_;
   SlowRequests* const slow_;
   const std::shared_ptr<const Caller> caller_;
+  const std::shared_ptr<MemoryQuota> unsent_;
+  const std::size_t max_unsent_bytes_;
+  RequestMemory::Charge request_charge_;
+  std::optional<QuotaCharge> answer_charge_;
   std::shared_ptr<RequestTrace> trace_;
   std::string name_;                 // Of the call, if it is timed.
   std::shared_ptr<UnaryCall> self_;  // Of the duty to answer.
@@ -167,7 +221,9 @@ struct OpenStream {
 class ServerStream final : public H2Stream {
  public:
   explicit ServerStream(ServerConnection& connection)
-      : connection_(connection), shared_(connection.shared()) {}
+      : connection_(connection),
+        shared_(connection.shared()),
+        receive_charge_(connection.request_memory()) {}
 
   // Ends it because the server stops: streams at once, unary calls when `abandon`.
   void Stop(bool abandon) {
@@ -181,7 +237,7 @@ class ServerStream final : public H2Stream {
     std::string request;
     request.swap(put_off_);
     put_off_charge_.Reset();
-    if (is_open() && !refused_) Run(request);
+    if (is_open() && !refused_) Guarded([&] { Run(request); });
   }
 
  private:
@@ -308,6 +364,7 @@ class ServerStream final : public H2Stream {
     }
     if (has_request_ || refused_) return;
     has_request_ = true;
+    receive_charge_.Resize(0);  // The call is charged for the request from here on.
     if (connection_.HasRoom()) return Run(bytes);
     auto charge = QuotaCharge::Try(shared_.put_off, bytes.size());
     if (!charge) {
@@ -323,7 +380,7 @@ class ServerStream final : public H2Stream {
     Guard* const guard = shared_.options.guard;
     const bool is_guarded =
         guard != nullptr && (guard->mode() != AccessControl::kOff || !credentials_.token.empty());
-    unary_ = std::make_shared<UnaryCall>(*this, connection_.loop(), shared_,
+    unary_ = std::make_shared<UnaryCall>(*this, connection_,
                                          is_guarded ? guard->CallerOf(TakeCredentials()) : nullptr);
     unary_->Run(path_, std::get<Methods::Unary>(*method_), request, timeout_);
   }
@@ -341,13 +398,17 @@ class ServerStream final : public H2Stream {
   }
   template <class Take>
   void TakeFields(std::string_view bytes, const Take& take) {
+    if (refused_) return;
     // Who takes parts asks for each of them.
     const bool asks = stream_->caller != nullptr && stream_->parts == nullptr;
     if (const auto denial = asks ? stream_->caller->Admit(path_, nullptr) : std::nullopt) {
       return OnBadMessage(Status(Code::kFailedPrecondition, denial->why));
     }
     Message* message = stream_->method.received->New(&stream_->arena);
-    if (Status decoded = Decode(bytes, message); !decoded.ok()) return OnBadMessage(decoded);
+    if (Status decoded = Decode(bytes, shared_.options.max_request_elements, message);
+        !decoded.ok()) {
+      return OnBadMessage(decoded);
+    }
     take(*message);
     stream_->arena.Reset();
     Pace();
@@ -359,6 +420,16 @@ class ServerStream final : public H2Stream {
                                 : stream_->sender->waiting() <= shared_.options.stream_pause_bytes;
     if (!takes_more) return PauseReading();
     ResumeReading();
+  }
+
+  Status OnReceiveBuffer(std::size_t bytes) override {
+    if (receive_charge_.Resize(bytes, /*essential=*/path_ == kPeerStream)) return {};
+    return TooManyRequestBytes();
+  }
+  Status AdmitUnsent(std::size_t bytes) override {
+    if (connection_.MayQueue(bytes)) return {};
+    return Status(Code::kUnavailable,
+                  "the stream was ended: too many responses wait for their clients to read them");
   }
 
   void OnBadMessage(Status why) override {
@@ -382,7 +453,7 @@ class ServerStream final : public H2Stream {
   void OnDrained() override {
     if (forwarded_ != nullptr) return forwarded_->ResumeReading();
     // The headers of an answer are nothing that its handler has sent.
-    if (stream_ == nullptr || !stream_->sender->OnDrained()) return;
+    if (stream_ == nullptr || stream_->handler == nullptr || !stream_->sender->OnDrained()) return;
     // What came meanwhile has not been written.
     if (stream_->sender->waiting() > 0) return;
     stream_->handler->OnDrained();
@@ -415,6 +486,7 @@ class ServerStream final : public H2Stream {
 
   ServerConnection& connection_;  // Outlives its streams.
   ServerShared& shared_;
+  RequestMemory::Charge receive_charge_;
   std::string path_;
   Duration timeout_ = {};  // 0: none was given.
   bool is_post_ = false;
@@ -447,7 +519,9 @@ ServerConnection::ServerConnection(ServerShared& shared, Forwarder& forwarder,
       shared_(shared),
       forwarder_(forwarder),
       room_(room),
-      lost_(std::move(lost)) {}
+      lost_(std::move(lost)),
+      request_memory_(std::make_shared<RequestMemory>(shared.requests,
+                                                      shared.options.connection_request_bytes)) {}
 
 void ServerConnection::Begin(int fd, std::string peer) {
   Start(fd, std::move(peer));
@@ -489,6 +563,13 @@ bool ServerConnection::HasRoom() const {
   if (unsent() == 0) return true;
   return unsent() < shared_.options.connection_unsent_bytes &&
          shared_.unsent->used_bytes() < shared_.unsent->limit_bytes();
+}
+
+bool ServerConnection::MayQueue(std::size_t bytes) const {
+  if (bytes <= kSmallResponseBytes) return true;
+  const bool is_over_own_limit = unsent() >= shared_.options.connection_unsent_bytes;
+  return shared_.unsent->used_bytes() <
+         shared_.options.drop_unsent_bytes * (is_over_own_limit ? 1 : 2);
 }
 
 // Whatever makes room ends so: answers that have left, and calls that are over.

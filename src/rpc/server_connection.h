@@ -14,6 +14,7 @@
 #include "base/status.h"
 #include "rpc/connection_limit.h"
 #include "rpc/forwarder.h"
+#include "rpc/request_memory.h"
 #include "rpc/server.h"
 #include "rpc/services/methods.h"
 #include "rpc/wire/h2_connection.h"
@@ -51,14 +52,16 @@ struct ServerShared {
         methods(std::move(methods_in)),
         connections(options.max_connections, options.log, options.metrics),
         unsent(std::make_shared<MemoryQuota>(options.unsent_bytes)),
-        put_off(options.put_off_bytes) {}
+        put_off(options.put_off_bytes),
+        requests(std::make_shared<MemoryQuota>(options.request_bytes)) {}
 
   const ServerOptions options;
   const Methods methods;
   OpenCalls calls;
   ConnectionLimit connections;
-  const std::shared_ptr<MemoryQuota> unsent;  // Answers that their clients have not taken.
-  MemoryQuota put_off;                        // Requests that wait for these clients.
+  const std::shared_ptr<MemoryQuota> unsent;    // Answers that their clients have not taken.
+  MemoryQuota put_off;                          // Requests that wait for these clients.
+  const std::shared_ptr<MemoryQuota> requests;  // See RequestMemory.
   std::atomic<bool> stopping{false};
 };
 
@@ -89,6 +92,9 @@ class ServerConnection final : public H2Connection {
   // Whether a further call is carried out now. Not while a lot of answers wait for this client:
   // nobody knows how large the next one is.
   bool HasRoom() const;
+  // Returns whether a response of `bytes` may be queued, or must be dropped to save the node.
+  bool MayQueue(std::size_t bytes) const;
+  const std::shared_ptr<RequestMemory>& request_memory() const { return request_memory_; }
   // Carries out `stream`'s call when there is room.
   void PutOff(std::weak_ptr<ServerStream> stream) { put_off_.push_back(std::move(stream)); }
 
@@ -102,6 +108,7 @@ class ServerConnection final : public H2Connection {
   Forwarder& forwarder_;
   const ConnectionLimit::Room room_;
   const Lost lost_;
+  const std::shared_ptr<RequestMemory> request_memory_;
   std::deque<std::weak_ptr<ServerStream>> put_off_;
   std::string http1_request_;  // So far.
   bool has_http1_request_ = false;

@@ -15,6 +15,7 @@
 #include "proto/pdpb.pb.h"
 #include "rpc/services/convert.h"
 #include "rpc/services/placement_call.h"
+#include "rpc/services/split_limits.h"
 
 namespace rutile::rpc {
 namespace {
@@ -63,18 +64,20 @@ class Scatter {
   void MoveAll(const std::vector<RegionId>& ids, Done done) const {
     struct Waiting {
       std::atomic<std::size_t> left = 0;
+      std::vector<RegionId> ids = {};
       std::vector<char> ok = {};
       Done done = {};
     };
     const auto waiting = std::make_shared<Waiting>();
     waiting->left = ids.size() + 1;
+    waiting->ids = ids;
     waiting->ok.resize(ids.size());
     waiting->done = std::move(done);
-    const auto one_less = [waiting, ids] {
+    const auto one_less = [waiting] {
       if (--waiting->left > 0) return;
       std::vector<RegionId> failed;
-      for (std::size_t i = 0; i < ids.size(); ++i) {
-        if (waiting->ok[i] == 0) failed.push_back(ids[i]);
+      for (std::size_t i = 0; i < waiting->ids.size(); ++i) {
+        if (waiting->ok[i] == 0) failed.push_back(waiting->ids[i]);
       }
       waiting->done(std::move(failed));
     };
@@ -146,6 +149,23 @@ bool FillSplit(const RegionCalls::Begun& begun, const Status& why, Response* res
   return false;
 }
 
+void ScatterRegions(const Scatter& scatter, const pdpb::ScatterRegionRequest& request,
+                    pdpb::ScatterRegionResponse* response, Done done) {
+  const std::vector<RegionId> ids = RegionsOf(request);
+  if (Status status = CheckRegionCount(ids.size()); !status.ok()) return done(std::move(status));
+  scatter.Run(ids, [response, count = ids.size(),
+                    done = std::move(done)](const std::vector<RegionId>& failed) mutable {
+    response->set_finished_percentage(Percentage(count - failed.size(), count));
+    for (const RegionId region : failed) response->add_failed_regions_id(region.value());
+    if (failed.size() == count) {  // Clients look no further than for an error.
+      SetHeaderError(pdpb::REGION_NOT_FOUND,
+                     "region " + ToString(failed.front()) + " has no leader, or there is none",
+                     response);
+    }
+    done();
+  });
+}
+
 }  // namespace
 
 void RegisterSplitCalls(placement::Placement& placement,
@@ -156,6 +176,9 @@ void RegisterSplitCalls(placement::Placement& placement,
   HandlePlacementCall<pdpb::SplitRegionsRequest, pdpb::SplitRegionsResponse>(
       methods, cluster, service + "SplitRegions",
       [&placement, regions](const auto& request, auto* response, Done done) {
+        if (Status status = CheckSplitKeys(request.split_keys()); !status.ok()) {
+          return done(std::move(status));
+        }
         std::vector<std::string> keys = KeysOf(request);
         const std::size_t all = keys.size();
         regions->SplitAt(
@@ -171,6 +194,9 @@ void RegisterSplitCalls(placement::Placement& placement,
   HandlePlacementCall<pdpb::SplitAndScatterRegionsRequest, pdpb::SplitAndScatterRegionsResponse>(
       methods, cluster, service + "SplitAndScatterRegions",
       [regions, scatter](const auto& request, auto* response, Done done) {
+        if (Status status = CheckSplitKeys(request.split_keys()); !status.ok()) {
+          return done(std::move(status));
+        }
         std::vector<std::string> keys = KeysOf(request);
         const std::size_t all = keys.size();
         regions->SplitAt(
@@ -189,19 +215,7 @@ void RegisterSplitCalls(placement::Placement& placement,
   HandlePlacementCall<pdpb::ScatterRegionRequest, pdpb::ScatterRegionResponse>(
       methods, cluster, service + "ScatterRegion",
       [scatter](const auto& request, auto* response, Done done) {
-        const std::vector<RegionId> ids = RegionsOf(request);
-        scatter.Run(ids, [response, count = ids.size(),
-                          done = std::move(done)](const std::vector<RegionId>& failed) mutable {
-          response->set_finished_percentage(Percentage(count - failed.size(), count));
-          for (const RegionId region : failed) response->add_failed_regions_id(region.value());
-          if (failed.size() == count) {  // Clients look no further than for an error.
-            SetHeaderError(
-                pdpb::REGION_NOT_FOUND,
-                "region " + ToString(failed.front()) + " has no leader, or there is none",
-                response);
-          }
-          done();
-        });
+        ScatterRegions(scatter, request, response, std::move(done));
       });
   // Whoever asked for something has had the answer when it was done.
   HandlePlacementCall<pdpb::GetOperatorRequest, pdpb::GetOperatorResponse>(

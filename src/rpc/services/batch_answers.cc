@@ -14,6 +14,8 @@ namespace {
 constexpr std::size_t kFading = 16;
 // A message that was larger is not kept for the next one.
 constexpr std::size_t kKeptBytes = std::size_t{16} << 10;
+// An answer up to this size is never dropped under overload.
+constexpr std::size_t kSmallAnswerBytes = std::size_t{4} << 10;
 
 using AnyResponse = google::protobuf::Message*;
 using AnyField = const google::protobuf::FieldDescriptor*;
@@ -38,6 +40,25 @@ std::unique_ptr<BatchAnswers::Answer> RefuseUndeclaredCommand(int command) {
       ->MutableUnknownFields(answer.get())
       ->AddLengthDelimited(command, response.SerializeAsString());
   return answer;
+}
+
+std::unique_ptr<BatchAnswers::Answer> RegionErrorAnswer(int command, const errorpb::Error& error) {
+  auto answer = std::make_unique<BatchAnswers::Answer>();
+  AnyResponse response = ResponseOf(command, answer.get());
+  if (response == nullptr) return answer;
+  const AnyField place = response->GetDescriptor()->FindFieldByName("region_error");
+  if (place == nullptr) return answer;
+  response->GetReflection()->MutableMessage(response, place)->CopyFrom(error);
+  return answer;
+}
+
+// Every command with a large answer can be repeated: it is a read, or it takes pessimistic locks,
+// or it reports conflicts and has written nothing.
+std::unique_ptr<BatchAnswers::Answer> BusyAnswer(int command) {
+  errorpb::Error error;
+  error.set_message("too many responses wait for their clients to read them");
+  error.mutable_server_is_busy()->set_reason(error.message());
+  return RegionErrorAnswer(command, error);
 }
 
 }  // namespace
@@ -80,11 +101,16 @@ void BatchAnswers::Add(const Place& place, std::unique_ptr<Answer> answer, const
   DropAnswers(charge.answer);
   --expected_;
   if (closed_) return;
+  if (bytes > kSmallAnswerBytes && IsOverloaded()) {
+    answer = BusyAnswer(static_cast<int>(answer->cmd_case()));
+    bytes = answer->ByteSizeLong();
+  }
   if (place.message == nullptr) {
     PushLocked(place.id, std::move(answer), bytes);
   } else if (place.id < place.message->ids.size()) {
     PushLocked(place.message->ids[place.id], std::move(answer), bytes);
   } else {
+    HoldAnswers(bytes);
     place.message->answers.emplace(place.id, std::move(answer));
   }
   SendIfIdle();
@@ -99,6 +125,7 @@ void BatchAnswers::Name(Unnamed& message, const std::vector<std::uint64_t>& ids)
   while (!message.answers.empty() && message.answers.begin()->first < message.ids.size()) {
     auto first = message.answers.extract(message.answers.begin());
     const std::size_t bytes = first.mapped()->ByteSizeLong();
+    DropAnswers(bytes);
     PushLocked(message.ids[first.key()], std::move(first.mapped()), bytes);
   }
   SendIfIdle();
@@ -155,6 +182,11 @@ void BatchAnswers::PushLocked(std::uint64_t id, std::unique_ptr<Answer> answer, 
   usual_ = std::max(bytes, usual_ - usual_ / kFading);
   HoldAnswers(bytes);
   ready_.push_back({.id = id, .bytes = bytes, .answer = std::move(answer)});
+}
+
+bool BatchAnswers::IsOverloaded() const {
+  return answers_ >= limits_.stream_answers &&
+         quotas_->answers.used_bytes() >= limits_.node_answers_hard;
 }
 
 void BatchAnswers::SendIfIdle() {
@@ -217,17 +249,18 @@ void BatchAnswers::DropAnswers(std::size_t bytes) {
 }
 
 std::unique_ptr<BatchAnswers::Answer> RefuseForGood(int command, const std::string& why) {
-  auto answer = std::make_unique<BatchAnswers::Answer>();
-  AnyResponse response = ResponseOf(command, answer.get());
-  if (response == nullptr) return answer;
-  const AnyField place = response->GetDescriptor()->FindFieldByName("region_error");
-  if (place == nullptr) return answer;
   // Of the errors that clients know, the one that ends a request: the next try would be as large.
   errorpb::Error error;
   error.set_message(why);
   error.mutable_raft_entry_too_large();
-  response->GetReflection()->MutableMessage(response, place)->CopyFrom(error);
-  return answer;
+  return RegionErrorAnswer(command, error);
+}
+
+std::unique_ptr<BatchAnswers::Answer> UndeterminedAnswer(int command, const std::string& why) {
+  errorpb::Error error;
+  error.set_message(why);
+  error.mutable_undetermined_result()->set_message(why);
+  return RegionErrorAnswer(command, error);
 }
 
 std::unique_ptr<BatchAnswers::Answer> NotServedHere(int command) {

@@ -79,6 +79,7 @@ class BatchAnswers {
 
   void PushLocked(std::uint64_t id, std::unique_ptr<Answer> answer, std::size_t bytes)
       REQUIRES(mutex_);
+  bool IsOverloaded() const REQUIRES(mutex_);
   void SendLocked() REQUIRES(mutex_);
   void SendIfIdle() REQUIRES(mutex_);
   void FinishIfDone() REQUIRES(mutex_);
@@ -117,6 +118,8 @@ class BatchAnswers {
 std::unique_ptr<BatchAnswers::Answer> RefuseForGood(int command, const std::string& why);
 // For any other reason.
 std::unique_ptr<BatchAnswers::Answer> RefuseInWords(int command, const std::string& why);
+// The command was interrupted, and a write may have taken effect.
+std::unique_ptr<BatchAnswers::Answer> UndeterminedAnswer(int command, const std::string& why);
 // Refuses an unsupported command, even one that proto/tikvpb.proto does not declare.
 std::unique_ptr<BatchAnswers::Answer> NotServedHere(int command);
 

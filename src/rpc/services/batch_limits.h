@@ -22,6 +22,11 @@ struct BatchLimits {
   std::size_t node_put_off = std::size_t{256} << 20;
   // One answer; a larger one becomes an error. The store has a limit of its own, below this one.
   std::size_t answer = std::size_t{1} << 30;
+  // Commands that are already under way can exceed the limits for answers. From this total on, a
+  // stream that is over its own limit gets ServerIsBusy in place of each large answer.
+  std::size_t node_answers_hard = std::size_t{512} << 20;
+  // Commands in one message. None can be answered before the IDs at the message's end.
+  std::size_t message_commands = 500'000;
   // Answers are put into one message up to this size.
   std::size_t message = std::size_t{1} << 20;
 };

@@ -4,12 +4,14 @@
 #include <google/protobuf/unknown_field_set.h>
 #include <google/protobuf/wire_format_lite.h>
 
+#include <algorithm>
 #include <deque>
 #include <memory>
 #include <string>
 #include <string_view>
 #include <utility>
 
+#include "base/exceptions.h"
 #include "proto/tikvpb.pb.h"
 #include "rpc/services/batch_answers.h"
 
@@ -78,6 +80,34 @@ std::string BatchCommandName(int command) {
          (field == nullptr ? std::to_string(command) : field->name());
 }
 
+// The answer to a command that is under way. If an exception destroys it before it is sent, the
+// client is told so, and the other commands of the stream are not affected.
+class PendingAnswer {
+ public:
+  PendingAnswer(std::shared_ptr<BatchAnswers> answers, BatchAnswers::Place place,
+                const BatchAnswers::Charge& charge)
+      : answers_(std::move(answers)), place_(std::move(place)), charge_(charge) {}
+  PendingAnswer(PendingAnswer&&) noexcept = default;
+  PendingAnswer& operator=(PendingAnswer&&) = delete;
+  ~PendingAnswer() {
+    if (answer_ == nullptr || !IsUnwinding()) return;
+    answers_->Add(
+        place_,
+        UndeterminedAnswer(static_cast<int>(answer_->cmd_case()),
+                           "the command was interrupted by an exception; see the node's log"),
+        charge_);
+  }
+
+  BatchAnswer* answer() { return answer_.get(); }
+  void Send() { answers_->Add(place_, std::move(answer_), charge_); }
+
+ private:
+  std::shared_ptr<BatchAnswers> answers_;
+  BatchAnswers::Place place_;
+  BatchAnswers::Charge charge_;
+  std::unique_ptr<BatchAnswer> answer_ = std::make_unique<BatchAnswer>();  // Null once it is sent.
+};
+
 // Writes are started as soon as they are there. Reads wait until there is room for their answers.
 class BatchStream final : public TypedStreamHandler<BatchCommandsRequest>, public PartTaker {
  public:
@@ -128,6 +158,8 @@ class BatchStream final : public TypedStreamHandler<BatchCommandsRequest>, publi
 
   // Ends the stream when there is not one id for each request: nobody knows whom to answer.
   bool CheckIds(std::size_t requests, std::size_t ids);
+  // Ends the stream if the message that is coming in parts would have too many commands or IDs.
+  bool CheckMessageSize(std::size_t commands);
   // The place of the next command of a message that comes in parts.
   Place NextPlace();
   // For `more` bytes where `held` wait already. Who holds nothing has room.
@@ -148,18 +180,20 @@ class BatchStream final : public TypedStreamHandler<BatchCommandsRequest>, publi
   template <class Service, class Handle, class In, class Out, class... More>
   bool Call(Service& service, Handle call, const In& request, Out* (BatchAnswer::*member)(),
             Place& place, const BatchAnswers::Charge& charge, const More&... more) {
-    auto answer = std::make_unique<BatchAnswer>();
-    Out* response = (answer.get()->*member)();
-    const std::shared_ptr<RequestTrace> trace = slow_ == nullptr ? nullptr : slow_->Begin();
-    const RequestTrace::Scope scope(trace);
-    (service.*call)(
-        request, response,
-        [answers = answers_, place = std::move(place), charge, answer = std::move(answer),
-         slow = slow_, trace]() mutable {
-          if (trace) slow->End(*trace, CallOf(*In::descriptor()));
-          answers->Add(place, std::move(answer), charge);
-        },
-        more...);
+    // An exception destroys the pending answer, which tells the client.
+    static_cast<void>(CatchExceptions("starting a command of BatchCommands", [&] {
+      PendingAnswer pending(answers_, std::move(place), charge);
+      Out* response = (pending.answer()->*member)();
+      const std::shared_ptr<RequestTrace> trace = slow_ == nullptr ? nullptr : slow_->Begin();
+      const RequestTrace::Scope scope(trace);
+      (service.*call)(
+          request, response,
+          [pending = std::move(pending), slow = slow_, trace]() mutable {
+            if (trace) slow->End(*trace, CallOf(*In::descriptor()));
+            pending.Send();
+          },
+          more...);
+    }));
     return true;
   }
 
@@ -180,6 +214,7 @@ class BatchStream final : public TypedStreamHandler<BatchCommandsRequest>, publi
   std::size_t came_ = 0;  // Commands of it.
   std::size_t named_ = 0;
   std::size_t coming_bytes_ = 0;  // Of its reads, which are all put off.
+  bool has_ended_ = false;        // A message was too large, and the rest of it is ignored.
 };
 
 bool BatchStream::CheckIds(std::size_t requests, std::size_t ids) {
@@ -190,6 +225,15 @@ bool BatchStream::CheckIds(std::size_t requests, std::size_t ids) {
   return false;
 }
 
+bool BatchStream::CheckMessageSize(std::size_t commands) {
+  if (commands > limits_.message_commands && !std::exchange(has_ended_, true)) {
+    sender_->Finish(Status(Code::kResourceExhausted, "BatchCommands: a message has more than " +
+                                                         std::to_string(limits_.message_commands) +
+                                                         " commands; send fewer at once"));
+  }
+  return !has_ended_;
+}
+
 BatchStream::Place BatchStream::NextPlace() {
   if (coming_ == nullptr) coming_ = std::make_shared<BatchAnswers::Unnamed>();
   return {.id = came_++, .message = coming_};
@@ -197,6 +241,10 @@ BatchStream::Place BatchStream::NextPlace() {
 
 void BatchStream::OnPart(const Message& message) {
   const auto& part = static_cast<const BatchCommandsRequest&>(message);
+  if (!CheckMessageSize(std::max(came_ + static_cast<std::size_t>(part.requests_size()),
+                                 named_ + static_cast<std::size_t>(part.request_ids_size())))) {
+    return;
+  }
   for (const Request& request : part.requests()) Take(request, NextPlace());
   if (part.request_ids_size() == 0 || coming_ == nullptr) return;
   named_ += static_cast<std::size_t>(part.request_ids_size());
@@ -204,6 +252,7 @@ void BatchStream::OnPart(const Message& message) {
 }
 
 void BatchStream::OnLargeField(std::string_view head, std::size_t bytes) {
+  if (!CheckMessageSize(came_ + 1)) return;
   const Place place = NextPlace();
   answers_->Expect();
   Refuse(CommandOf(head), place,
@@ -238,7 +287,9 @@ void BatchStream::Take(const Request& request, Place place) {
     return answers_->Add(place, RefuseInWords(static_cast<int>(request.cmd_case()), denial->why),
                          {});
   }
-  const std::size_t bytes = request.ByteSizeLong();
+  // An empty command takes memory too.
+  constexpr std::size_t kMinCommandBytes = 32;
+  const std::size_t bytes = std::max(request.ByteSizeLong(), kMinCommandBytes);
   if (LeastAnswer(request) == 0 ||
       (place.message == nullptr && put_off_.empty() && answers_->HasRoomForAnswers())) {
     return Start(request, std::move(place), bytes);

@@ -1,6 +1,7 @@
 #include "rpc/services/methods.h"
 
 #include "base/check.h"
+#include "base/exceptions.h"
 
 namespace rutile::rpc {
 
@@ -12,7 +13,14 @@ Done& Done::operator=(Done&& other) noexcept {
 }
 
 Done::~Done() {
-  if (call_ != nullptr) call_->Complete(Status(Code::kUnavailable, "the server is stopping"));
+  if (call_ == nullptr) return;
+  if (IsUnwinding()) {
+    call_->Complete(Status(Code::kInternal,
+                           "the call was interrupted by an exception (see the node's log); a write "
+                           "may have taken effect"));
+  } else {
+    call_->Complete(Status(Code::kUnavailable, "the server is stopping"));
+  }
 }
 
 void Done::operator()(Status status) {

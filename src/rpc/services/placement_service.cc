@@ -96,6 +96,10 @@ bool CoversRange(const std::vector<Route>& routes, std::string_view start, std::
 void BatchScanRegions(const Placement& placement, const pdpb::BatchScanRegionsRequest& request,
                       pdpb::BatchScanRegionsResponse* response, Done done) {
   const std::size_t limit = Limit(request.limit());
+  // Ranges may overlap, so a small request can name all regions many times.
+  constexpr std::size_t kMaxBytes = std::size_t{128} << 20;
+  constexpr std::size_t kRouteBytes = 512;  // A route in the response, without its keys.
+  std::size_t bytes = 0;
   std::uint64_t last = 0;  // A region that two ranges meet is given once.
   for (const pdpb::KeyRange& range : request.ranges()) {
     Status status = CheckRange(range.start_key(), range.end_key());
@@ -118,6 +122,12 @@ void BatchScanRegions(const Placement& placement, const pdpb::BatchScanRegionsRe
       if (route.region.id.value() == last) continue;
       if (limit != 0 && static_cast<std::size_t>(response->regions_size()) == limit) break;
       last = route.region.id.value();
+      bytes += kRouteBytes + route.region.start_key.size() + route.region.end_key.size();
+      if (bytes > kMaxBytes) {
+        return done(Status(Code::kInvalidArgument, "the regions of these ranges take more than " +
+                                                       std::to_string(kMaxBytes) +
+                                                       " bytes; set a limit"));
+      }
       FillRoute(route, response->add_regions());
     }
   }

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "rpc/services/convert.h"
+#include "rpc/services/fill_response.h"
 
 namespace rutile::rpc {
 namespace {
@@ -57,7 +58,7 @@ kv::RawDone<T> AnswerRaw(Response* response, RawService::Finished done, Fill fil
           status->code() == Code::kCorruption || status->code() == Code::kIoError;
       SetError(is_damage ? status->ToString() : std::string(status->message()), response);
     } else {
-      fill(std::get<T>(std::move(reply)), response);
+      FillResponse(response, [&] { fill(std::get<T>(std::move(reply)), response); });
     }
     done();
   };

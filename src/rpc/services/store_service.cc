@@ -9,6 +9,7 @@
 #include "codec/memcomparable.h"
 #include "rpc/services/convert.h"
 #include "rpc/services/coprocessor_calls.h"
+#include "rpc/services/split_limits.h"
 
 namespace rutile::rpc {
 namespace {
@@ -59,6 +60,12 @@ void StoreService::SplitRegion(const kvrpcpb::SplitRegionRequest& request,
       request.is_raw_kv() ? codec::KeyMode::kRaw : codec::KeyMode::kTransactional;
   if (const std::optional<std::string> why = Unserved(request.context(), served_, mode)) {
     response->mutable_region_error()->set_message(*why);
+    return done();
+  }
+  if (const Status status = CheckSplitKeys(KeysOf(request)); !status.ok()) {
+    // Clients do not retry this error.
+    response->mutable_region_error()->mutable_raft_entry_too_large();
+    Answer(status, response);
     return done();
   }
   store::RequestHeader header = ToHeader(request.context());

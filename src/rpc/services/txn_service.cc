@@ -8,6 +8,7 @@
 
 #include "kv/region_resolver.h"
 #include "rpc/services/convert.h"
+#include "rpc/services/fill_response.h"
 #include "rpc/services/txn_errors.h"
 #include "rpc/services/txn_requests.h"
 
@@ -58,7 +59,7 @@ kv::TxnDone<T> Answer(Response* response, TxnService::Finished done, Fill fill) 
     } else if (const auto* status = std::get_if<Status>(&reply)) {
       SetError(*status, response);
     } else {
-      fill(std::get<T>(std::move(reply)), response);
+      FillResponse(response, [&] { fill(std::get<T>(std::move(reply)), response); });
     }
     done();
   };

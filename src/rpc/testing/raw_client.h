@@ -95,6 +95,13 @@ class RawClient {
       ended += static_cast<int>(answer.erase("grpc-status"));
     return ended;
   }
+  // Returns the gRPC status of the next call that ends, without letting the server send more.
+  std::string NextStatus() {
+    std::map<std::string, std::string> answer;
+    while (!answer.contains("grpc-status") && Receive(0, &answer)) {
+    }
+    return answer["grpc-status"];
+  }
   // How much more the server has let in since the beginning, of all calls.
   std::size_t let_in() const { return let_in_; }
   std::map<std::string, std::string> Get(const Headers& headers, const std::string& body) {

@@ -38,6 +38,11 @@ constexpr Duration kLeastWait = Seconds(1);
 // Cancelled calls that a client may have in a row, and a second: far above what a busy one does.
 constexpr std::uint64_t kResetBurst = 100'000;
 constexpr std::uint64_t kResetRate = 20'000;
+// A status may quote a request. Clients reset a stream whose trailers are larger than 8 KiB, and
+// percent-encoding can triple the size.
+constexpr std::size_t kMaxStatusMessageBytes = 2048;
+// Clients queue further calls of a connection until one ends.
+constexpr std::uint32_t kMaxConcurrentStreams = 20'000;
 
 nghttp2_nv Header(std::string_view name, std::string_view value,
                   std::uint8_t flags = NGHTTP2_NV_FLAG_NONE) {
@@ -142,8 +147,7 @@ struct H2Callbacks {
     } else {
       nghttp2_session_consume_stream(session, id, length);
     }
-    if (stream->deaf_ || stream->TakeRaw(View(data, length))) return 0;
-    stream->reader_.Receive(View(data, length), *stream);
+    if (!stream->deaf_) stream->Receive(View(data, length));
     return 0;
   }
 
@@ -155,7 +159,7 @@ struct H2Callbacks {
     if (frame->hd.type != NGHTTP2_HEADERS && frame->hd.type != NGHTTP2_DATA) return 0;
     H2Stream* stream = StreamOf(session, frame->hd.stream_id);
     if (stream == nullptr) return 0;
-    if (frame->hd.type == NGHTTP2_HEADERS) stream->OnHeaders();
+    if (frame->hd.type == NGHTTP2_HEADERS) stream->Guarded([stream] { stream->OnHeaders(); });
     if ((frame->hd.flags & NGHTTP2_FLAG_END_STREAM) != 0) {
       stream->end_received_ = true;
       stream->EndIfComplete();
@@ -237,6 +241,25 @@ struct H2Callbacks {
   }
 };
 
+void H2Stream::Receive(std::string_view data) {
+  Guarded([&] {
+    if (!TakeRaw(data)) reader_.Receive(data, *this);
+  });
+  if (Status status = OnReceiveBuffer(reader_.memory_bytes()); !status.ok()) {
+    Fail(std::move(status));
+  }
+  if (!deaf_) return;
+  // Assigning an empty reader could keep the buffers.
+  static_cast<void>(std::exchange(reader_, MessageReader()));
+  static_cast<void>(OnReceiveBuffer(0));
+}
+
+void H2Stream::Fail(Status why) {
+  deaf_ = true;
+  end_told_ = true;  // What was received is incomplete, so its end means nothing.
+  OnBadMessage(std::move(why));
+}
+
 void H2Stream::Resume() {
   if (deferred_) {
     deferred_ = false;
@@ -247,12 +270,13 @@ void H2Stream::Resume() {
 
 void H2Stream::Write(std::string framed) {
   if (!is_open() || finishing_) return;
-  connection_->AddUnsent(framed.size());
+  const std::size_t bytes = framed.size();
   if (out_.empty()) {
     out_ = std::move(framed);
   } else {
     out_ += framed;
   }
+  connection_->AddUnsent(bytes);
   drain_noted_ = false;
   Resume();
 }
@@ -276,7 +300,8 @@ void H2Stream::StartResponse() {
 }
 
 void H2Stream::EndWithStatus(const Status& status) {
-  EndWithCode(std::to_string(ToGrpcCode(status.code())), PercentEncode(status.message()));
+  EndWithCode(std::to_string(ToGrpcCode(status.code())),
+              PercentEncode(status.message().substr(0, kMaxStatusMessageBytes)));
 }
 
 void H2Stream::EndWithCode(std::string code, std::string encoded_message) {
@@ -344,7 +369,10 @@ void H2Stream::ResumeReading() {
   paused_ = false;
   if (!is_open()) return;
   const std::shared_ptr<H2Stream> stay = shared_from_this();
-  reader_.Continue(*this);
+  Guarded([this] { reader_.Continue(*this); });
+  if (Status status = OnReceiveBuffer(reader_.memory_bytes()); !status.ok()) {
+    Fail(std::move(status));
+  }
   if (!is_open()) return;
   // It may have been paused again after the first message: what is still kept makes no room for
   // more, or each turn would let another window in.
@@ -358,7 +386,7 @@ void H2Stream::ResumeReading() {
 void H2Stream::EndIfComplete() {
   if (!end_received_ || end_told_ || paused_ || !is_open()) return;
   end_told_ = true;
-  OnEnd();
+  Guarded([this] { OnEnd(); });
 }
 
 H2Connection::H2Connection(posix::EventLoop& loop, const Options& options, bool is_server)
@@ -386,9 +414,10 @@ void H2Connection::Start(int fd, std::string peer) {
   const std::array<nghttp2_settings_entry, 3> settings = {
       nghttp2_settings_entry{NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, kStreamWindow},
       nghttp2_settings_entry{NGHTTP2_SETTINGS_NO_RFC7540_PRIORITIES, 1},
-      nghttp2_settings_entry{NGHTTP2_SETTINGS_ENABLE_PUSH, 0}};
-  nghttp2_submit_settings(session_, NGHTTP2_FLAG_NONE, settings.data(),
-                          is_server_ ? settings.size() - 1 : settings.size());
+      is_server_
+          ? nghttp2_settings_entry{NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, kMaxConcurrentStreams}
+          : nghttp2_settings_entry{NGHTTP2_SETTINGS_ENABLE_PUSH, 0}};
+  nghttp2_submit_settings(session_, NGHTTP2_FLAG_NONE, settings.data(), settings.size());
   nghttp2_session_set_local_window_size(session_, NGHTTP2_FLAG_NONE, 0, kConnectionWindow);
   watch_ = loop_.Watch(fd_, this);
   last_received_ = posix::PosixClock().Now();
@@ -409,6 +438,7 @@ void H2Connection::DropUnsent(std::size_t bytes) {
 void H2Connection::Adopt(std::int32_t id, std::shared_ptr<H2Stream> stream) {
   stream->connection_ = this;
   stream->id_ = id;
+  stream->is_server_ = is_server_;
   stream->reader_ = MessageReader(options_.max_receive_bytes);
   nghttp2_session_set_stream_user_data(session_, id, stream.get());
   streams_.emplace(id, std::move(stream));
@@ -657,7 +687,7 @@ void H2Connection::TellDrained() {
   std::vector<std::shared_ptr<H2Stream>> drained;
   drained.swap(drained_);
   for (const std::shared_ptr<H2Stream>& stream : drained) {
-    if (stream->is_open() && stream->unsent() == 0) stream->OnDrained();
+    if (stream->is_open() && stream->unsent() == 0) stream->Guarded([&] { stream->OnDrained(); });
   }
 }
 

@@ -9,6 +9,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/exceptions.h"
 #include "base/quota.h"
 #include "base/status.h"
 #include "base/time.h"
@@ -66,6 +67,18 @@ class H2Stream : public MessageReader::Taker, public std::enable_shared_from_thi
   void TakeInParts(std::size_t bytes) { reader_.TakeInParts(bytes); }
   // Takes what comes as it is, in place of messages. False: it does not.
   virtual bool TakeRaw(std::string_view /*bytes*/) { return false; }
+  // The incomplete messages of the stream now take `bytes`. An error fails the call.
+  virtual Status OnReceiveBuffer(std::size_t /*bytes*/) { return {}; }
+  // Asked before `bytes` of a stream's messages are queued. An error fails the call.
+  virtual Status AdmitUnsent(std::size_t /*bytes*/) { return {}; }
+  // Runs work for this call. On a server, an exception fails the call and nothing else.
+  template <class Work>
+  void Guarded(const Work& work) {
+    if (!is_server_) return work();
+    if (Status status = CatchExceptions("handling a call", work); !status.ok()) {
+      Fail(std::move(status));
+    }
+  }
   // The other side has no more to say.
   virtual void OnEnd() = 0;
   // All that was written has been sent.
@@ -81,12 +94,16 @@ class H2Stream : public MessageReader::Taker, public std::enable_shared_from_thi
   friend struct H2Callbacks;
 
   bool TakesMore() const final { return !deaf_ && !paused_ && is_open(); }
+  void Receive(std::string_view data);
+  // Ends the call with an error and ignores what else arrives.
+  void Fail(Status why);
   void EndIfComplete();
   // There is something to send.
   void Resume();
 
   H2Connection* connection_ = nullptr;
   std::int32_t id_ = 0;
+  bool is_server_ = false;
   std::string out_;
   std::size_t out_sent_ = 0;
   bool responded_ = false;  // The headers of the response are sent.

@@ -4,6 +4,7 @@
 
 #include <utility>
 
+#include "base/exceptions.h"
 #include "rpc/wire/grpc_framing.h"
 
 namespace rutile::rpc {
@@ -15,7 +16,10 @@ std::size_t H2Sender::Send(const Message& message) {
     MutexLock lock(mutex_);
     if (closed_ || finished_) return 0;
     const bool is_alone = pending_.size() + in_stream_ == 0;
-    Status encoded = AppendFramed(message, &pending_);
+    Status encoded;
+    const Status caught =
+        CatchExceptions("encoding a message", [&] { encoded = AppendFramed(message, &pending_); });
+    if (!caught.ok()) encoded = caught;
     waiting = pending_.size() + in_stream_;
     if (encoded.ok() && waiting > limit_bytes_ && !is_alone) {
       encoded = Status(Code::kResourceExhausted, std::to_string(waiting) +
@@ -57,7 +61,9 @@ void H2Sender::ReadOn() {
       self->reads_on_ = false;
       if (self->closed_) return;
     }
-    if (const std::shared_ptr<H2Stream> stream = self->stream_.lock()) stream->OnReadOn();
+    if (const std::shared_ptr<H2Stream> stream = self->stream_.lock()) {
+      stream->Guarded([&] { stream->OnReadOn(); });
+    }
   });
 }
 
@@ -103,8 +109,11 @@ void H2Sender::Move() {
   }
   if (stream == nullptr) return;
   if (!pending.empty()) {
+    if (const Status admitted = stream->AdmitUnsent(pending.size()); !admitted.ok()) {
+      return Abort(admitted);
+    }
     has_written_ = true;
-    stream->Write(std::move(pending));
+    stream->Guarded([&] { stream->Write(std::move(pending)); });
   }
   if (finish) finisher_(*finish);
 }

@@ -45,6 +45,8 @@ class MessageReader {
   void Continue(Taker& taker);
   // Received and not handed out.
   std::size_t kept_bytes() const { return kept_.size(); }
+  // The memory of the buffers, including what is reserved for the rest of a message.
+  std::size_t memory_bytes() const { return kept_.capacity() + unfolded_.capacity(); }
 
  private:
   // Each does one step, and takes what it has used off `data`. False when there is none to do.
