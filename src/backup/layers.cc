@@ -9,15 +9,21 @@
 namespace rutile::backup {
 namespace {
 
+// These are several times what a backup writes: 16 layers, and 32 bytes for each of 400,000 pairs.
+constexpr int kMaxLayersInManifest = 64;
+constexpr std::uint64_t kMaxIndexBytes = std::uint64_t{64} << 20;
+
 Status Misfit(const BackupSpan& span) {
   const std::string name = span.layers().empty() ? "no file" : span.layers(0).pairs().name();
   return Status(Code::kCorruption,
                 "the files from " + name + " on do not hold the pairs that the manifest names");
 }
 
-Result<std::vector<pairs::Pair>> LoadList(Repository& repository, const BackupObject& object,
+Result<std::vector<pairs::Pair>> LoadList(Repository& repository, const BackupLayer& layer,
                                           LoadedPairs* loaded) {
-  RUTILE_ASSIGN_OR_RETURN(loaded->lists.emplace_back(), repository.GetObject(object));
+  const BackupObject& object = layer.pairs();
+  RUTILE_ASSIGN_OR_RETURN(loaded->lists.emplace_back(),
+                          repository.GetObject(object, layer.bytes()));
   Result<std::vector<pairs::Pair>> list = pairs::DecodeList(loaded->lists.back());
   if (!list.ok()) return list.status().WithContext(object.name());
   return list;
@@ -26,17 +32,21 @@ Result<std::vector<pairs::Pair>> LoadList(Repository& repository, const BackupOb
 }  // namespace
 
 Result<pairs::Fingerprints> LoadFingerprints(Repository& repository, const BackupSpan& span) {
+  if (span.layers_size() > kMaxLayersInManifest) return Misfit(span);
   pairs::Fingerprints now;
   for (const BackupLayer& layer : span.layers()) {
-    RUTILE_ASSIGN_OR_RETURN(const std::string index, repository.GetObject(layer.index()));
+    RUTILE_ASSIGN_OR_RETURN(const std::string index,
+                            repository.GetObject(layer.index(), kMaxIndexBytes));
     codec::Reader reader(index);
     RUTILE_ASSIGN_OR_RETURN(const auto added, pairs::DecodeFingerprints(reader.Bytes()));
     RUTILE_ASSIGN_OR_RETURN(const auto removed, pairs::DecodeFingerprints(reader.Bytes()));
-    if (!reader.Done()) return Misfit(span);
+    const bool is_sorted = std::ranges::is_sorted(added) && std::ranges::is_sorted(removed);
+    if (!reader.Done() || !is_sorted) return Misfit(span);
     pairs::Fingerprints left;
     std::ranges::set_difference(now, removed, std::back_inserter(left));
     now.clear();
     std::ranges::merge(left, added, std::back_inserter(now));
+    if (now.size() > kMaxIndexBytes / pairs::Fingerprint::kBytes) return Misfit(span);
   }
   if (now.size() != span.pairs()) return Misfit(span);
   return now;
@@ -50,7 +60,7 @@ Result<LoadedPairs> LoadPairs(Repository& repository, const BackupSpan& span, st
   LoadedPairs loaded;
   for (const BackupLayer& layer : span.layers()) {
     if (!layer.has_pairs()) continue;
-    RUTILE_ASSIGN_OR_RETURN(const auto list, LoadList(repository, layer.pairs(), &loaded));
+    RUTILE_ASSIGN_OR_RETURN(const auto list, LoadList(repository, layer, &loaded));
     const std::ptrdiff_t before = std::ssize(loaded.pairs);
     for (const pairs::Pair& pair : list) {
       const pairs::Fingerprint fingerprint = pairs::Fingerprint::Of(pair.record, seed);
@@ -61,6 +71,10 @@ Result<LoadedPairs> LoadPairs(Repository& repository, const BackupSpan& span, st
       is_found[place] = true;
       loaded.pairs.push_back(pair);
     }
+    if (!std::ranges::is_sorted(loaded.pairs.begin() + before, loaded.pairs.end(), {},
+                                &pairs::Pair::key)) {
+      return Misfit(span);
+    }
     std::ranges::inplace_merge(loaded.pairs, loaded.pairs.begin() + before, {}, &pairs::Pair::key);
   }
   if (loaded.pairs.size() != wanted.size()) return Misfit(span);
@@ -70,7 +84,7 @@ Result<LoadedPairs> LoadPairs(Repository& repository, const BackupSpan& span, st
 Result<LoadedPairs> LoadCommits(Repository& repository, const BackupSpan& span) {
   if (span.layers_size() != 1) return Misfit(span);
   LoadedPairs loaded;
-  RUTILE_ASSIGN_OR_RETURN(loaded.pairs, LoadList(repository, span.layers(0).pairs(), &loaded));
+  RUTILE_ASSIGN_OR_RETURN(loaded.pairs, LoadList(repository, span.layers(0), &loaded));
   if (loaded.pairs.size() != span.pairs()) return Misfit(span);
   return loaded;
 }

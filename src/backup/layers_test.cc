@@ -87,5 +87,33 @@ TEST_F(BackupLayers, AManifestHasGoldenBytesAndALaterFormatIsRefused) {
   EXPECT_EQ(Code::kFailedPrecondition, repository_.LoadBackup(7).status().code());
 }
 
+TEST_F(BackupLayers, AManifestCannotNameAFileOutsideOfTheRepository) {
+  Repository inner(NewFolderStorage(directory_.path() + "/inner"));
+  ASSERT_TRUE(inner.PutObject(Repository::kData, 1, "inside").ok());
+  BackupObject object = repository_.PutObject(Repository::kData, 1, "outside").value();
+  const std::string name = object.name();
+  for (const char* prefix : {"../", "data/../../"}) {
+    object.set_name(prefix + name);
+    EXPECT_EQ(Code::kCorruption, inner.GetObject(object, 100).status().code()) << prefix;
+  }
+}
+
+TEST_F(BackupLayers, AnObjectGetsNoMemoryForTheSizeThatItClaims) {
+  // This frame claims 4 GiB and has one empty block.
+  const std::string frame("\x28\xb5\x2f\xfd\x80\x00\xff\xff\xff\xff\x01\x00\x00", 13);
+  BackupObject object = repository_.PutObject(Repository::kData, 1, "").value();
+  EXPECT_EQ("", repository_.GetObject(object, 0).value());
+  ASSERT_TRUE(repository_.storage().Put(object.name(), frame).ok());
+  object.set_sha256(crypto::Sha256(frame));
+  EXPECT_EQ(Code::kCorruption, repository_.GetObject(object, UINT64_MAX).status().code());
+}
+
+TEST_F(BackupLayers, ALargeObjectIsReadUpToItsLimit) {
+  const std::string large(std::size_t{40} << 20, 'v');
+  const BackupObject object = repository_.PutObject(Repository::kData, 1, large).value();
+  EXPECT_TRUE(repository_.GetObject(object, large.size()).value() == large);
+  EXPECT_EQ(Code::kCorruption, repository_.GetObject(object, large.size() - 1).status().code());
+}
+
 }  // namespace
 }  // namespace rutile::backup

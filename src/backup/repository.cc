@@ -3,10 +3,12 @@
 #include <google/protobuf/util/json_util.h>
 #include <zstd.h>
 
+#include <algorithm>
 #include <array>
 #include <charconv>
 #include <ctime>
 
+#include "base/exceptions.h"
 #include "client/txn_error.h"
 #include "crypto/digest.h"
 
@@ -27,6 +29,39 @@ std::string SegmentName(const Segment& segment) {
 }
 
 std::string ChecksumLine(std::string_view json) { return "sha256 " + crypto::Sha256(json) + "\n"; }
+
+bool IsObjectName(std::string_view name) {
+  const std::size_t slash = name.find('/');
+  if (slash == std::string_view::npos) return false;
+  const std::string_view folder = name.substr(0, slash), file = name.substr(slash + 1);
+  return (folder == Repository::kData || folder == Repository::kCommits) && TimestampIn(file) &&
+         file.find_first_not_of("0123456789abcdef-") == std::string_view::npos;
+}
+
+// Decompresses one frame. Memory grows with the output, not with the size that the frame claims.
+std::optional<std::string> Decompress(std::string_view frame, std::uint64_t max_bytes) {
+  constexpr int kMaxWindowLog = 24;  // PutObject's compression level uses 19.
+  constexpr std::size_t kFirstBytes = std::size_t{16} << 20;
+  const std::uint64_t size = ::ZSTD_getFrameContentSize(frame.data(), frame.size());
+  if (size >= ZSTD_CONTENTSIZE_ERROR || size > max_bytes) return std::nullopt;
+  const std::unique_ptr<ZSTD_DCtx, decltype(&::ZSTD_freeDCtx)> context(::ZSTD_createDCtx(),
+                                                                       ::ZSTD_freeDCtx);
+  RUTILE_CHECK(context != nullptr, "zstd: no memory");
+  ::ZSTD_DCtx_setParameter(context.get(), ZSTD_d_windowLogMax, kMaxWindowLog);
+  std::string bytes;
+  ZSTD_inBuffer in = {.src = frame.data(), .size = frame.size(), .pos = 0};
+  ZSTD_outBuffer out = {.dst = nullptr, .size = 0, .pos = 0};
+  std::size_t pending = 0;
+  do {
+    bytes.resize(std::min<std::uint64_t>(size, std::max(kFirstBytes, 2 * bytes.size())));
+    out.dst = bytes.data();
+    out.size = bytes.size();
+    pending = ::ZSTD_decompressStream(context.get(), &out, &in);
+    if (::ZSTD_isError(pending) != 0) return std::nullopt;
+  } while (pending != 0 && out.pos == out.size && out.size < size);
+  if (pending != 0 || in.pos != in.size || out.pos != size) return std::nullopt;
+  return bytes;
+}
 
 }  // namespace
 
@@ -119,9 +154,12 @@ Result<BackupManifest> Repository::Load(const std::string& name) {
   BackupManifest manifest;
   google::protobuf::util::JsonParseOptions options;
   options.ignore_unknown_fields = true;
-  if (!google::protobuf::util::JsonStringToMessage(json, &manifest, options).ok()) {
-    return Damaged(name, "is no manifest");
-  }
+  bool is_parsed = false;
+  RUTILE_RETURN_IF_ERROR(
+      CatchExceptions("parsing a manifest", [&] {
+        is_parsed = google::protobuf::util::JsonStringToMessage(json, &manifest, options).ok();
+      }).WithContext(name));
+  if (!is_parsed) return Damaged(name, "is no manifest");
   if (manifest.format() <= kFormat) return manifest;
   return Status(Code::kFailedPrecondition, storage_->location() + "/" + name + " has format " +
                                                std::to_string(manifest.format()) +
@@ -154,20 +192,18 @@ Result<BackupObject> Repository::PutObject(const char* folder, std::uint64_t tim
   return object;
 }
 
-Result<std::string> Repository::GetObject(const BackupObject& object) {
-  constexpr std::uint64_t kMostBytes = std::uint64_t{4} << 30;
+Result<std::string> Repository::GetObject(const BackupObject& object, std::uint64_t max_bytes) {
+  constexpr std::uint64_t kMaxObjectBytes = std::uint64_t{4} << 30;
   const std::string& name = object.name();
+  if (!IsObjectName(name)) return Damaged(name, "is named by a manifest, but is not a backup file");
   const Result<std::string> packed = storage_->Get(name);
   if (packed.status().code() == Code::kNotFound) return Damaged(name, "is missing");
   RUTILE_RETURN_IF_ERROR(packed.status());
   const std::string& from = packed.value();
   if (crypto::Sha256(from) != object.sha256()) return Damaged(name, "does not match its checksum");
-  const std::uint64_t size = ::ZSTD_getFrameContentSize(from.data(), from.size());
-  std::string bytes(size > kMostBytes ? 0 : size, '\0');
-  if (::ZSTD_decompress(bytes.data(), bytes.size(), from.data(), from.size()) != size) {
-    return Damaged(name, "does not decompress");
-  }
-  return bytes;
+  std::optional<std::string> bytes = Decompress(from, std::min(max_bytes, kMaxObjectBytes));
+  if (!bytes) return Damaged(name, "does not decompress");
+  return *std::move(bytes);
 }
 
 }  // namespace rutile::backup

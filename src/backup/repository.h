@@ -50,7 +50,9 @@ class Repository {
   // Compresses it.
   Result<BackupObject> PutObject(const char* folder, std::uint64_t timestamp,
                                  std::string_view bytes);
-  Result<std::string> GetObject(const BackupObject& object);
+  // An object that decompresses to more than `max_bytes` is damaged. So is one whose name PutObject
+  // could not have chosen: a manifest is not signed, and must not lead outside of the repository.
+  Result<std::string> GetObject(const BackupObject& object, std::uint64_t max_bytes);
 
  private:
   Result<BackupManifest> Load(const std::string& name);

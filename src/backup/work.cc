@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/exceptions.h"
 #include "env/posix/thread_priority.h"
 
 namespace rutile::backup {
@@ -32,7 +33,9 @@ Status Work::Run(std::size_t count, const std::function<Status(std::size_t)>& jo
   for (std::jthread& thread : threads) {
     thread = std::jthread([&] {
       posix::RunInBackground(kNice);  // The command often runs beside a node.
-      for (std::size_t i = next++; i < count && !has_failed_; i = next++) take(job(i));
+      for (std::size_t i = next++; i < count && !has_failed_; i = next++) {
+        take(CatchExceptions("working on a part of a backup", [&] { take(job(i)); }));
+      }
       const std::lock_guard lock(mutex);
       if (--running == 0) ended.notify_one();
     });
