@@ -1,0 +1,106 @@
+// A backup that somebody has made up, as `rutile backup verify` and `prune` read it.
+//
+// The input is a manifest's JSON, then the objects, each after a line "--". Anybody can compute
+// checksums, so they are made to fit: "@N" in the JSON stands for the name and checksum of object
+// N. An object that begins with 'z' is stored without that byte, and any other is compressed.
+
+#include <map>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "backup/layers.h"
+#include "backup/ranges.h"
+#include "backup/repository.h"
+#include "backup/upkeep.h"
+#include "base/check.h"
+#include "crypto/digest.h"
+#include "fuzz/input.h"
+
+namespace rutile::fuzz {
+namespace {
+
+class MemoryStorage final : public backup::Storage {
+ public:
+  const std::string& location() const override { return location_; }
+  Status Put(const std::string& name, std::string_view bytes) override {
+    files_[name] = bytes;
+    return {};
+  }
+  Result<std::string> Get(const std::string& name) override {
+    RUTILE_CHECK(name.find("..") == std::string::npos && !name.starts_with('/'), name);
+    const auto found = files_.find(name);
+    if (found == files_.end()) return Status(Code::kNotFound, name);
+    return found->second;
+  }
+  Result<std::vector<std::string>> List(const std::string& folder) override {
+    std::vector<std::string> names;
+    for (const auto& [name, bytes] : files_) {
+      if (name.starts_with(folder + "/")) names.push_back(name.substr(folder.size() + 1));
+    }
+    return names;
+  }
+  Status Remove(const std::string& name) override {
+    files_.erase(name);
+    return {};
+  }
+
+ private:
+  const std::string location_ = "memory";
+  std::map<std::string, std::string> files_;
+};
+
+std::string_view TakeSection(std::string_view* input) {
+  constexpr std::string_view kSeparator = "\n--\n";
+  const std::size_t end = input->find(kSeparator);
+  const std::string_view section = input->substr(0, end);
+  input->remove_prefix(end == std::string_view::npos ? input->size() : end + kSeparator.size());
+  return section;
+}
+
+void StoreBackup(std::string_view input, backup::Repository& repository) {
+  std::string json(TakeSection(&input));
+  for (char number = '0'; number <= '9' && !input.empty(); ++number) {
+    const std::string_view bytes = TakeSection(&input);
+    BackupObject object = repository.PutObject(backup::Repository::kData, 1, bytes).value();
+    if (bytes.starts_with('z')) {
+      RUTILE_CHECK(repository.storage().Put(object.name(), bytes.substr(1)).ok());
+      object.set_sha256(crypto::Sha256(bytes.substr(1)));
+    }
+    const std::string mark = {'@', number};
+    for (std::size_t at = json.find(mark); at != std::string::npos; at = json.find(mark, at)) {
+      json.replace(at, mark.size(),
+                   R"({"name":")" + object.name() + R"(","sha256":")" + object.sha256() + "\"}");
+    }
+  }
+  const std::string file = "sha256 " + crypto::Sha256(json) + "\n" + json;
+  RUTILE_CHECK(repository.storage().Put("backups/00000000000000000001", file).ok());
+}
+
+void TryBackup(std::string_view input) {
+  backup::Repository repository(std::make_unique<MemoryStorage>());
+  StoreBackup(input, repository);
+  const Result<BackupManifest> loaded = repository.LoadBackup(1);
+  if (!loaded.ok()) return;
+  const BackupManifest& manifest = loaded.value();
+  backup::TimeOf(manifest.timestamp());
+  for (const BackupRange& range : manifest.scope()) backup::Gaps(range, manifest.spans());
+  backup::Overlay(manifest.spans(), manifest.earlier());
+  for (const BackupSpan& span : manifest.spans()) {
+    const auto pairs = manifest.since() != 0 ? LoadCommits(repository, span)
+                                             : LoadPairs(repository, span, manifest.seed());
+    RUTILE_CHECK(pairs.ok() ? pairs.value().pairs.size() == span.pairs()
+                            : pairs.status().code() == Code::kCorruption);
+  }
+  RUTILE_CHECK(backup::Prune(repository, 1).ok());
+}
+
+}  // namespace
+}  // namespace rutile::fuzz
+
+int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+  rutile::fuzz::TryBackup(rutile::fuzz::AsText(data, size));
+  return 0;
+}
