@@ -22,7 +22,7 @@ class IndexHistogram final : public Job {
 
   bool needs_values() const override { return false; }
 
-  void Take(std::string_view key, std::string_view /*value*/) override {
+  void Take(std::string_view key, std::string_view /*value*/, mvcc::Timestamp /*commit*/) override {
     const std::string_view datums = key.substr(std::min(key.size(), kIndexKeyBytes));
     std::string_view rest = datums;
     for (int i = 0; i < columns_ && !is_damaged_; ++i) is_damaged_ = !TakeDatum(&rest);

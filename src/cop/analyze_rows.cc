@@ -38,7 +38,10 @@ class RowSampling final : public Job {
     return {};
   }
 
-  void Take(std::string_view key, std::string_view value) override { scan_->Add(key, value); }
+  bool needs_commit_ts() const override { return scan_->needs_commit_ts(); }
+  void Take(std::string_view key, std::string_view value, mvcc::Timestamp commit) override {
+    scan_->Add(key, value, commit);
+  }
 
   Status EndBatch() override {
     const Batch& batch = scan_->TakeBatch();

@@ -11,7 +11,7 @@ class ChecksumJob final : public Job {
   explicit ChecksumJob(tipb::ChecksumRewriteRule rule) : rule_(std::move(rule)) {}
 
   // A restored table is summed up as it was under its former id.
-  void Take(std::string_view key, std::string_view value) override {
+  void Take(std::string_view key, std::string_view value, mvcc::Timestamp /*commit*/) override {
     if (!key.starts_with(rule_.new_prefix())) {
       lacks_prefix_ = true;
       return;

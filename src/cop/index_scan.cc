@@ -1,3 +1,4 @@
+#include <algorithm>
 #include <optional>
 #include <utility>
 
@@ -58,13 +59,13 @@ std::optional<IndexValue> ParseIndexValue(std::string_view bytes) {
   return value;
 }
 
-// The columns come in this order: the index's own, the handle's, the table's id.
+// The columns come in this order: the index's own, the handle's, and then the table id and the
+// commit timestamp in any order.
 struct IndexShape {
   std::vector<std::int64_t> ids = {};
   std::size_t own = 0;
   std::size_t of_clustered_key = 0;
   bool has_int_handle = false;
-  bool has_table_id = false;
 };
 
 class IndexScan final : public Scan {
@@ -74,8 +75,12 @@ class IndexScan final : public Scan {
     spaces_.Resize(1);
   }
 
+  bool needs_commit_ts() const override {
+    return std::ranges::count(shape_.ids, kCommitTsColumn) > 0;
+  }
+
  private:
-  bool Decode(std::string_view key, std::string_view bytes) override {
+  bool Decode(std::string_view key, std::string_view bytes, mvcc::Timestamp commit) override {
     const std::optional<IndexValue> value = ParseIndexValue(bytes);
     if (!value || key.size() < kIndexKeyBytes || !IsTableKey(key, "_i")) return false;
     if (!value->restored.empty() && !restored_.Open(value->restored)) return false;
@@ -91,9 +96,14 @@ class IndexScan final : public Scan {
       if (!DecodeColumn(&rest, *value, next)) return false;
     }
     if (shape_.has_int_handle && !DecodeIntHandle(rest, *value, cell(next++))) return false;
-    if (!shape_.has_table_id) return true;
-    return cell(next).SetNumber(
-        value->partition.value_or(partition.value_or(DecodeSortedInt(&key[1]))));
+    for (; next < shape_.ids.size(); ++next) {
+      const std::int64_t number =
+          shape_.ids[next] == kCommitTsColumn
+              ? static_cast<std::int64_t>(commit.value())
+              : value->partition.value_or(partition.value_or(DecodeSortedInt(&key[1])));
+      if (!cell(next).SetNumber(number)) return false;
+    }
+    return true;
   }
 
   static bool DecodeIntHandle(std::string_view rest, const IndexValue& value, const Cell& to) {
@@ -137,8 +147,13 @@ Result<std::unique_ptr<Scan>> Scan::OfIndex(const ColumnInfos& columns, const Co
   IndexShape shape;
   for (const tipb::ColumnInfo& column : columns) shape.ids.push_back(column.column_id());
   int left = columns.size();
-  shape.has_table_id = left > 0 && columns[left - 1].column_id() == kTableIdColumn;
-  if (shape.has_table_id) --left;
+  const auto is_special = [](std::int64_t id) { return id < kHandleColumn; };
+  while (left > 0 && is_special(columns[left - 1].column_id())) --left;
+  if (std::any_of(shape.ids.begin(), shape.ids.begin() + left, is_special)) {
+    return Status(
+        Code::kInvalidArgument,
+        "the table id and the commit timestamp must be the last columns of an index scan");
+  }
   shape.has_int_handle = primary.empty() && left > 0 && columns[left - 1].pk_handle();
   left -= shape.has_int_handle ? 1 : primary.size();
   if (left < 0) return Status(Code::kInvalidArgument, "an index scan lacks columns of the handle");

@@ -21,6 +21,8 @@ class Job : public mvcc::PairTaker {
  public:
   virtual bool is_descending() const { return false; }
   virtual bool needs_values() const { return true; }
+  // Whether it needs the commit timestamp of each pair, which a lock does not have.
+  virtual bool needs_commit_ts() const { return false; }
   // Whether it is known that no key begins with another row's: then one row can be looked up.
   virtual bool has_int_handles() const { return false; }
 

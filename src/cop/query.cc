@@ -28,6 +28,8 @@ mvcc::RangesReader::Options ReadingOf(const Request& request, const Job& job,
                                       .is_descending = job.is_descending(),
                                       .key_only = !job.needs_values(),
                                       .within = source.within};
+  // The lock is reported instead of read, and the client resolves it and retries.
+  if (job.needs_commit_ts()) options.view.committed.clear();
   options.within.is_bulk = !request.fills_cache;
   for (const KeyRange& range : request.ranges) {
     if (!range.empty())

@@ -22,22 +22,22 @@ Result<std::vector<FieldType>> Scan::TypesOf(const ColumnInfos& columns) {
   std::vector<FieldType> types;
   for (const tipb::ColumnInfo& column : columns) {
     RUTILE_ASSIGN_OR_RETURN(FieldType type, FieldType::Of(column));
-    if (column.column_id() < -1 && column.column_id() != kTableIdColumn) {
-      return Status(
-          Code::kUnimplemented,
-          "the special column " + std::to_string(column.column_id()) + " is not supported");
+    const std::int64_t id = column.column_id();
+    if (id < kHandleColumn && !IsTableIdColumn(id) && id != kCommitTsColumn) {
+      return Status(Code::kUnimplemented,
+                    "the special column " + std::to_string(id) + " is not supported");
     }
     types.push_back(std::move(type));
   }
   return types;
 }
 
-void Scan::Add(std::string_view key, std::string_view value) {
+void Scan::Add(std::string_view key, std::string_view value, mvcc::Timestamp commit) {
   if (rows_ == room_) {
     room_ = std::max<std::size_t>(2 * room_, 8);
     for (Column& column : columns_) column.Resize(room_);
   }
-  if (Decode(key, value)) {
+  if (Decode(key, value, commit)) {
     ++rows_;
     return;
   }

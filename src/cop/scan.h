@@ -11,6 +11,7 @@
 #include "cop/column.h"
 #include "cop/context.h"
 #include "cop/datum.h"
+#include "mvcc/types.h"
 #include "proto/tipb.pb.h"
 
 namespace rutile::cop {
@@ -24,6 +25,13 @@ inline constexpr std::size_t kIntRowKeyBytes = kTableKeyBytes + 8;
 inline bool IsTableKey(std::string_view key, std::string_view mark) {
   return key.size() >= kTableKeyBytes && key.front() == 't' && key.substr(9, 2) == mark;
 }
+
+// TiDB asks for values that a row does not store by negative column ids. It computes the row
+// checksum (-4) itself.
+inline constexpr std::int64_t kHandleColumn = -1;
+inline constexpr std::int64_t kCommitTsColumn = -5;
+// The id of the row's table or partition is column -3. Older versions of TiDB also use -2.
+inline bool IsTableIdColumn(std::int64_t id) { return id == -2 || id == -3; }
 
 using ColumnInfos = google::protobuf::RepeatedPtrField<tipb::ColumnInfo>;
 using ColumnIds = google::protobuf::RepeatedField<std::int64_t>;
@@ -41,16 +49,14 @@ class Scan {
 
   const std::vector<FieldType>& types() const { return types_; }
   virtual bool needs_values() const { return true; }
+  virtual bool needs_commit_ts() const = 0;
 
   // Adds a row. What cannot be read aborts the request.
-  void Add(std::string_view key, std::string_view value);
+  void Add(std::string_view key, std::string_view value, mvcc::Timestamp commit);
   // Those added since the last call. Valid until the next is added.
   const Batch& TakeBatch();
 
  protected:
-  // The id under which the id of the row's table, or partition, is asked for.
-  static constexpr std::int64_t kTableIdColumn = -3;
-
   Scan(std::vector<FieldType> types, Context& context);
   static Result<std::vector<FieldType>> TypesOf(const ColumnInfos& columns);
 
@@ -62,7 +68,7 @@ class Scan {
 
  private:
   // Sets all cells. False: the pair is not what the plan takes it for.
-  virtual bool Decode(std::string_view key, std::string_view value) = 0;
+  virtual bool Decode(std::string_view key, std::string_view value, mvcc::Timestamp commit) = 0;
 
   const std::vector<FieldType> types_;
   Context& context_;

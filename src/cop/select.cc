@@ -74,11 +74,12 @@ class SelectJob final : public Job {
 
   bool is_descending() const override { return is_descending_; }
   bool needs_values() const override { return scan_->needs_values(); }
+  bool needs_commit_ts() const override { return scan_->needs_commit_ts(); }
   bool has_int_handles() const override { return has_int_handles_; }
   std::size_t wanted() const override;
-  void Take(std::string_view key, std::string_view value) override {
+  void Take(std::string_view key, std::string_view value, mvcc::Timestamp commit) override {
     if (!began_) began_ = clock_.Now();
-    scan_->Add(key, value);
+    scan_->Add(key, value, commit);
   }
   Status EndBatch() override;
   std::uint64_t answered_rows() const override { return summaries_.back().rows; }

@@ -67,6 +67,19 @@ TEST(TableScans, GiveAColumnThatWasAddedLaterItsDefault) {
   EXPECT_EQ(Select(plan, {{RowKey(1), RowOf(5, "a")}}), "1 5 'a' 42 7 ");
 }
 
+TEST(Scans, ReturnTheCommitTimestampOfEachRow) {
+  tipb::DAGRequest plan = ScanOfRows(4);
+  *plan.mutable_executors(0)->mutable_tbl_scan()->add_columns() = ColumnOf(-5, SqlType::kBigInt);
+  EXPECT_EQ(Select(plan, ManyRows(2)), "0 0 '0' 100 1 1 '0' 101 ");
+  const auto column = [](std::int64_t id) { return ColumnOf(id, SqlType::kBigInt); };
+  const Pairs entries = {{IndexKey(IntDatum(8) + IntDatum(9)), "0"}};
+  EXPECT_EQ(Select(ScanOfIndex({column(1), column(-1), column(-5), column(-3)}), entries),
+            "8 9 100 7 ");
+  EXPECT_EQ(Select(ScanOfIndex({column(1), column(-2), column(-5)}), entries), "8 7 100 ");
+  EXPECT_THAT(Select(ScanOfIndex({column(-5), column(1)}), entries), HasSubstr("last columns"));
+  EXPECT_THAT(Select(ScanOfIndex({column(-4)}), entries), HasSubstr("special column -4"));
+}
+
 TEST(TableScans, TakeAClusteredKeyFromTheRowFirst) {
   tipb::DAGRequest plan = ScanOfRows();
   tipb::TableScan* scan = plan.mutable_executors(0)->mutable_tbl_scan();
@@ -190,7 +203,8 @@ TEST(Operators, GiveGroupsAwayBeforeTheyTakeTooMuch) {
   const StillClock clock;
   const JobPtr job = MakeSelectJob(plan.SerializeAsString(), clock).value();
   for (int i = 0; i < 400; ++i) {
-    job->Take(RowKey(i), RowOf(0, std::to_string(i) + std::string(60'000, '.')));
+    job->Take(RowKey(i), RowOf(0, std::to_string(i) + std::string(60'000, '.')),
+              mvcc::Timestamp(1));
     ASSERT_TRUE(job->EndBatch().ok());
   }
   EXPECT_GT(job->answered_rows(), 200U);

@@ -10,7 +10,7 @@ namespace {
 
 // Where a column's value comes from.
 struct ColumnSource {
-  enum class From : std::uint8_t { kRow, kHandle, kTableId };
+  enum class From : std::uint8_t { kRow, kHandle, kTableId, kCommitTs };
   From from = From::kRow;
   std::int64_t id = 0;
   // For a row that lacks it: its place in the clustered key, which has it then, or else the datum
@@ -28,21 +28,28 @@ class TableScan final : public Scan {
                       0) {}
 
   bool needs_values() const override { return needs_values_; }
+  bool needs_commit_ts() const override {
+    return std::ranges::count(sources_, ColumnSource::From::kCommitTs, &ColumnSource::from) > 0;
+  }
 
  private:
-  bool Decode(std::string_view key, std::string_view value) override {
+  bool Decode(std::string_view key, std::string_view value, mvcc::Timestamp commit) override {
     if (!IsTableKey(key, "_r") || (needs_values_ && !row_.Open(value))) return false;
     for (std::size_t i = 0; i < sources_.size(); ++i) {
-      if (!DecodeColumn(sources_[i], key, cell(i))) return false;
+      if (!DecodeColumn(sources_[i], key, commit, cell(i))) return false;
     }
     return true;
   }
 
-  bool DecodeColumn(const ColumnSource& source, std::string_view key, const Cell& to) const {
+  bool DecodeColumn(const ColumnSource& source, std::string_view key, mvcc::Timestamp commit,
+                    const Cell& to) const {
     if (source.from == ColumnSource::From::kHandle) {
       return key.size() == kIntRowKeyBytes && to.SetNumber(DecodeSortedInt(&key[kTableKeyBytes]));
     }
     if (source.from == ColumnSource::From::kTableId) return to.SetNumber(DecodeSortedInt(&key[1]));
+    if (source.from == ColumnSource::From::kCommitTs) {
+      return to.SetNumber(static_cast<std::int64_t>(commit.value()));
+    }
     const Row::Found found = row_.Read(source.id, to);
     if (found != Row::Found::kAbsent) return found == Row::Found::kValue;
     if (!source.key_place) return !source.fallback.empty() && to.SetDatum(source.fallback);
@@ -74,9 +81,11 @@ Result<std::unique_ptr<Scan>> Scan::OfTable(const ColumnInfos& columns, const Co
     }
     if (const auto place = std::ranges::find(primary, source.id); place != primary.end()) {
       source.key_place = place - primary.begin();
-    } else if (source.id == kTableIdColumn) {
+    } else if (IsTableIdColumn(source.id)) {
       source.from = ColumnSource::From::kTableId;
-    } else if (column.pk_handle() || source.id == -1) {
+    } else if (source.id == kCommitTsColumn) {
+      source.from = ColumnSource::From::kCommitTs;
+    } else if (column.pk_handle() || source.id == kHandleColumn) {
       source.from = ColumnSource::From::kHandle;
     }
     sources.push_back(std::move(source));

@@ -30,10 +30,11 @@ Status RangesReader::Read(std::size_t most, PairTaker& taker) {
   return {};
 }
 
-void RangesReader::Show(const std::string& key, const std::string& value, PairTaker& taker) {
+void RangesReader::Show(const std::string& key, const std::string& value, Timestamp commit,
+                        PairTaker& taker) {
   part_bytes_ += key.size() + value.size();
   last_key_ = key;
-  taker.Take(key, value);
+  taker.Take(key, value, commit);
 }
 
 Result<std::size_t> RangesReader::ReadPoint(PairTaker& taker) {
@@ -43,7 +44,7 @@ Result<std::size_t> RangesReader::ReadPoint(PairTaker& taker) {
   if (auto* locked = std::get_if<KeyIsLocked>(&answer)) {
     lock_ = std::move(*locked);
   } else if (const auto& found = std::get<std::optional<Found>>(answer)) {
-    Show(key, found->value, taker);
+    Show(key, found->value, found->commit, taker);
   }
   return std::size_t{1};
 }
@@ -76,7 +77,7 @@ Result<std::size_t> RangesReader::Scan(std::size_t most, PairTaker& taker) {
     lock_ = std::move(*locked);
   } else {
     const auto& pair = std::get<Scanner::Pair>(*item);
-    Show(pair.key, pair.value, taker);
+    Show(pair.key, pair.value, pair.commit, taker);
   }
   return plain.pairs + 1;
 }

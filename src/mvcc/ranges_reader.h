@@ -46,7 +46,7 @@ class RangesReader {
 
  private:
   const Range& range() const;
-  void Show(const std::string& key, const std::string& value, PairTaker& taker);
+  void Show(const std::string& key, const std::string& value, Timestamp commit, PairTaker& taker);
   // These return how much of `most` they have used.
   Result<std::size_t> ReadPoint(PairTaker& taker);
   Result<std::size_t> Scan(std::size_t most, PairTaker& taker);

@@ -14,8 +14,9 @@ namespace {
 
 class ShownPairs final : public PairTaker {
  public:
-  void Take(std::string_view key, std::string_view value) override {
-    all.push_back(std::string(key).append("=").append(value));
+  void Take(std::string_view key, std::string_view value, Timestamp commit) override {
+    all.push_back(std::string(key).append("=").append(value).append("@").append(
+        std::to_string(commit.value())));
   }
   std::vector<std::string> all;
 };
@@ -67,10 +68,12 @@ std::vector<std::string> ReadOneByOne(const engine::Snapshot& snapshot,
       continue;
     const ReadAnswer answer = Reader(snapshot).Get(key, options.view).value();
     if (std::holds_alternative<KeyIsLocked>(answer)) {
-      shown.Take(key, "a lock");
+      shown.Take(key, "a lock", {});
       break;
     }
-    if (const auto& found = std::get<std::optional<Found>>(answer)) shown.Take(key, found->value);
+    if (const auto& found = std::get<std::optional<Found>>(answer)) {
+      shown.Take(key, found->value, found->commit);
+    }
   }
   return shown.all;
 }
@@ -99,7 +102,7 @@ TEST(RangesReaders, ShowWhatReadingEachKeyShows) {
       ASSERT_LE(shown.all.size() - before, most);
       ASSERT_TRUE(shown.all.empty() || shown.all.back().starts_with(reader.last_key() + "="));
     }
-    if (reader.lock()) shown.Take(reader.lock()->key, "a lock");
+    if (reader.lock()) shown.Take(reader.lock()->key, "a lock", {});
     ASSERT_EQ(shown.all, ReadOneByOne(*snapshot, options)) << "seed " << seed;
   }
 }

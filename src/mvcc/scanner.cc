@@ -88,7 +88,7 @@ Scanner::Shown Scanner::ShowPlainPairs(std::size_t most, PairTaker& taker) {
     const std::optional<std::string_view> value = ShortValueOf(writes_->value());
     std::string_view encoded = codec::UserKey(parts->lock_key);
     if (!value || !codec::TakeMemcomparable(&encoded, &user_key_) || !encoded.empty()) break;
-    taker.Take(user_key_, options_.key_only ? std::string_view() : *value);
+    taker.Take(user_key_, options_.key_only ? std::string_view() : *value, parts->timestamp);
     ++shown.pairs;
     shown.bytes += user_key_.size() + value->size();
     lock_key_ = parts->lock_key;

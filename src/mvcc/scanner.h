@@ -20,7 +20,8 @@ namespace rutile::mvcc {
 class PairTaker {
  public:
   virtual ~PairTaker() = default;
-  virtual void Take(std::string_view key, std::string_view value) = 0;
+  // `commit` is the commit timestamp of the version, or zero if it was read from a lock.
+  virtual void Take(std::string_view key, std::string_view value, Timestamp commit) = 0;
 };
 
 // What a transaction reads in a range: the pairs in order of their keys, up or down, and in between

@@ -82,6 +82,27 @@ TEST_F(CoprocessorCalls, ALockIsInTheWayUnlessTheReaderKnowsBetter) {
   EXPECT_EQ(plans::ShowAnswer(Ask(request).data()), "110 ");
 }
 
+TEST_F(CoprocessorCalls, TheCommitTimestampIsNeverTakenFromALock) {
+  const mvcc::Timestamp before = Now();
+  Write(Keys(1), plans::RowOf(1, ""));
+  tipb::DAGRequest plan = plans::ScanOfRows(1);
+  *plan.mutable_executors(0)->mutable_tbl_scan()->mutable_columns(0) =
+      plans::ColumnOf(-5, cop::SqlType::kBigInt);
+  coprocessor::Request request = RequestOf(plan);
+  const std::uint64_t commit = std::stoull(plans::ShowAnswer(Ask(request).data()));
+  EXPECT_GT(commit, before.value());
+  request.set_start_ts(commit);
+  EXPECT_NE(plans::ShowAnswer(Ask(request).data()), "");
+  request.set_start_ts(commit - 1);
+  EXPECT_EQ(plans::ShowAnswer(Ask(request).data()), "");
+
+  const mvcc::Timestamp start = Now();
+  Must(Await(&kv::TxnKv::Prewrite, Puts(Keys(1), plans::RowOf(2, ""), start)));
+  request = RequestOf(plan);
+  request.mutable_context()->add_committed_locks(start.value());
+  EXPECT_EQ(Ask(request).locked().key(), plans::RowKey(0));
+}
+
 TEST_F(CoprocessorCalls, PagesMakeUpTheWholeInBothDirections) {
   Write(Keys(700), plans::RowOf(1, ""));
   for (const bool is_descending : {false, true}) {

@@ -128,13 +128,13 @@ inline tipb::Executor* AddStep(tipb::DAGRequest* plan, tipb::ExecType type) {
 
 using Pairs = std::vector<std::pair<std::string, std::string>>;
 
-// As a Query does, without an engine.
+// Runs a job as a Query does, without an engine. The pairs are committed at 100, 101 and so on.
 inline Result<std::string> Feed(Result<JobPtr> made, const Pairs& pairs) {
   RUTILE_RETURN_IF_ERROR(made.status());
   Job& job = *made.value();
   for (std::size_t next = 0; next < pairs.size() && job.wanted() > 0;) {
     for (std::size_t left = job.wanted(); left > 0 && next < pairs.size(); --left, ++next) {
-      job.Take(pairs[next].first, pairs[next].second);
+      job.Take(pairs[next].first, pairs[next].second, mvcc::Timestamp(100 + next));
     }
     RUTILE_RETURN_IF_ERROR(job.EndBatch());
   }
