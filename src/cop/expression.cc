@@ -71,6 +71,38 @@ std::optional<Text> TextOfHybrid(const Function& call, const Int& number) {
   return call.context().Keep(call.argument_type(0).TextOf(static_cast<std::uint64_t>(number)));
 }
 
+template <class T>
+std::optional<Int> IsNotZero(const Function& /*call*/, const T& value) {
+  return Truth(value != T());
+}
+
+std::optional<double> RoundToFloat(const Function& /*call*/, const double& real) {
+  return static_cast<float>(real);
+}
+
+// Returns whether the argument at `place` of a call is used as a truth value.
+bool IsConditionOf(const Signature& signature, std::size_t place, std::size_t count) {
+  const std::string_view name = signature.function;
+  if (name == "if" || name == "case") return place % 2 == 0 && place + 1 < count;
+  return name == "and" || name == "or" || name == "xor";
+}
+
+// Returns whether `expr` is an IF or CASE of strings that has an ENUM or SET as a branch.
+bool HasEnumBranch(const tipb::Expr& expr) {
+  if (expr.tp() != tipb::ScalarFunc ||
+      (expr.sig() != tipb::IfString && expr.sig() != tipb::CaseWhenString)) {
+    return false;
+  }
+  for (int place = 0; place < expr.children_size(); ++place) {
+    const int sql = expr.children(place).field_type().tp();
+    const bool is_branch = place % 2 == 1 || place + 1 == expr.children_size();
+    if (is_branch &&
+        (sql == static_cast<int>(SqlType::kEnum) || sql == static_cast<int>(SqlType::kSet)))
+      return true;
+  }
+  return false;
+}
+
 std::optional<Kind> KindOfConstant(tipb::ExprType encoding) {
   switch (encoding) {
     case tipb::Int64:
@@ -108,6 +140,14 @@ Status BadCall(int id, const std::string& what) {
 
 }  // namespace
 
+template <auto kKernel>
+ExpressionPtr ExpressionBuilder::ApplyKernel(ExpressionPtr argument, FieldType type) {
+  ++columns_;
+  Call call{.type = std::move(type), .arguments = {}, .context = context_};
+  call.arguments.push_back(std::move(argument));
+  return std::make_unique<Unary<kKernel>>(std::move(call));
+}
+
 Result<ExpressionPtr> ExpressionBuilder::Build(const tipb::Expr& expr) {
   if (expr.tp() == tipb::ColumnRef) return BuildColumn(expr);
   RUTILE_ASSIGN_OR_RETURN(const FieldType type, FieldType::Of(expr.field_type()));
@@ -115,19 +155,54 @@ Result<ExpressionPtr> ExpressionBuilder::Build(const tipb::Expr& expr) {
 }
 
 Result<ExpressionPtr> ExpressionBuilder::BuildAs(const tipb::Expr& expr, Kind kind) {
+  // TiDB sums the numbers of the ENUM in SUM(IF(c, e, ...)), not its names.
+  if ((kind == Kind::kInt || kind == Kind::kReal) && HasEnumBranch(expr))
+    return BuildBranchesAs(expr, kind);
   RUTILE_ASSIGN_OR_RETURN(ExpressionPtr built, BuildAsItIs(expr));
-  return Convert(std::move(built), kind);
+  RUTILE_ASSIGN_OR_RETURN(built, Convert(std::move(built), kind));
+  if (expr.tp() != tipb::ScalarFunc || built->type().sql != SqlType::kFloat) return built;
+  // TiDB computes a FLOAT in double precision, and rounds it before it aggregates or sorts it.
+  FieldType type = built->type();
+  return ApplyKernel<RoundToFloat>(std::move(built), std::move(type));
+}
+
+Result<ExpressionPtr> ExpressionBuilder::BuildBranchesAs(const tipb::Expr& expr, Kind kind) {
+  ++columns_;
+  RUTILE_ASSIGN_OR_RETURN(
+      const Signature* signature,
+      FindSignature(kind == Kind::kInt ? tipb::CaseWhenInt : tipb::CaseWhenReal));
+  Call call{.type = FieldType::Of(kind), .arguments = {}, .context = context_};
+  const auto count = static_cast<std::size_t>(expr.children_size());
+  for (const tipb::Expr& child : expr.children()) {
+    const bool is_condition = IsConditionOf(*signature, call.arguments.size(), count);
+    RUTILE_ASSIGN_OR_RETURN(call.arguments.emplace_back(),
+                            is_condition ? BuildCondition(child) : BuildAs(child, kind));
+  }
+  return signature->make(std::move(call));
 }
 
 Result<ExpressionPtr> ExpressionBuilder::BuildCondition(const tipb::Expr& expr) {
   RUTILE_ASSIGN_OR_RETURN(ExpressionPtr built, BuildAsItIs(expr));
-  if (built->type().kind == Kind::kInt) return built;
-  if (built->type().is_opaque()) {
+  return ToTruth(std::move(built));
+}
+
+// Each kind is compared with its own zero. A conversion to a number would round small values away.
+Result<ExpressionPtr> ExpressionBuilder::ToTruth(ExpressionPtr from) {
+  if (from->type().is_opaque()) {
     return Status(Code::kUnimplemented,
                   "JSON or a vector as a condition is not supported; compare it with something");
   }
-  RUTILE_ASSIGN_OR_RETURN(built, Convert(std::move(built), Kind::kReal));
-  return Apply(tipb::RealIsTrue, std::move(built), FieldType::Of(Kind::kInt));
+  const FieldType truth = FieldType::Of(Kind::kInt);
+  switch (from->type().kind) {
+    case Kind::kInt: return from;
+    case Kind::kDecimal: return ApplyKernel<IsNotZero<Decimal>>(std::move(from), truth);
+    case Kind::kTime: return ApplyKernel<IsNotZero<DateTime>>(std::move(from), truth);
+    case Kind::kDuration: return ApplyKernel<IsNotZero<Duration>>(std::move(from), truth);
+    case Kind::kReal:
+    case Kind::kString: break;
+  }
+  RUTILE_ASSIGN_OR_RETURN(ExpressionPtr real, Convert(std::move(from), Kind::kReal));
+  return ApplyKernel<IsNotZero<double>>(std::move(real), truth);
 }
 
 Result<ExpressionPtr> ExpressionBuilder::BuildAsItIs(const tipb::Expr& expr) {
@@ -189,6 +264,9 @@ Result<ExpressionPtr> ExpressionBuilder::BuildFunction(const tipb::Expr& expr) {
     if (expr.sig() == tipb::CastStringAsInt && argument->type().is_hybrid()) {
       signature = Signatures::Served().Find(tipb::CastIntAsInt);
     }
+    if (IsConditionOf(*signature, call.arguments.size(), count)) {
+      RUTILE_ASSIGN_OR_RETURN(argument, ToTruth(std::move(argument)));
+    }
     const Kind kind = *signature->argument(call.arguments.size(), count);
     RUTILE_ASSIGN_OR_RETURN(argument, Convert(std::move(argument), kind));
     call.arguments.push_back(std::move(argument));
@@ -210,11 +288,8 @@ Result<ExpressionPtr> ExpressionBuilder::Convert(ExpressionPtr from, Kind kind) 
     const int cast = CastSignature(type.kind, kind);
     return Apply(cast, std::move(from), std::move(to));
   }
-  ++columns_;
   to.collation = type.collation;
-  Call call{.type = std::move(to), .arguments = {}, .context = context_};
-  call.arguments.push_back(std::move(from));
-  return ExpressionPtr(std::make_unique<Unary<TextOfHybrid>>(std::move(call)));
+  return ApplyKernel<TextOfHybrid>(std::move(from), std::move(to));
 }
 
 Result<ExpressionPtr> ExpressionBuilder::Apply(int signature, ExpressionPtr argument,

@@ -59,8 +59,16 @@ class ExpressionBuilder {
   Result<ExpressionPtr> BuildColumn(const tipb::Expr& expr);
   Result<ExpressionPtr> BuildConstant(const tipb::Expr& expr);
   Result<ExpressionPtr> BuildFunction(const tipb::Expr& expr);
+  // Builds an IF or CASE of strings as one of `kind`, by converting each branch.
+  Result<ExpressionPtr> BuildBranchesAs(const tipb::Expr& expr, Kind kind);
+  // Returns an integer that is NULL or zero exactly where `from` is.
+  Result<ExpressionPtr> ToTruth(ExpressionPtr from);
   Result<ExpressionPtr> Convert(ExpressionPtr from, Kind kind);
   Result<ExpressionPtr> Apply(int signature, ExpressionPtr argument, FieldType type);
+
+  // Applies a function of one argument that has no signature in the protocol.
+  template <auto kKernel>
+  ExpressionPtr ApplyKernel(ExpressionPtr argument, FieldType type);
 
   Context& context_;
   std::vector<FieldType> input_;

@@ -62,6 +62,59 @@ TEST(Functions, ABranchThatIsNotTakenRaisesNoError) {
   EXPECT_EQ(ValueOf(Apply(tipb::CoalesceInt, {NullConstant(), ColumnAt(1), failing}), 0), "0 ");
 }
 
+TEST(Functions, AnyValueButZeroIsTrue) {
+  const auto quotient = [](const char* dividend) {
+    return Apply(tipb::DivideDecimal, {DecimalConstant(dividend), DecimalConstant("30000")},
+                 TypeOf(SqlType::kDecimal, 15, 4));
+  };
+  const auto duration = [](std::int64_t nanos) {
+    return Node(tipb::MysqlDuration, TypeOf(SqlType::kDuration), SortedInt(nanos));
+  };
+  const auto date = [](std::int64_t packed) {
+    return Node(tipb::MysqlTime, TypeOf(SqlType::kDateTime), SortedInt(packed ^ INT64_MIN));
+  };
+  const std::vector<std::pair<tipb::Expr, bool>> cases = {{quotient("1"), true},
+                                                          {quotient("-1"), true},
+                                                          {quotient("0"), false},
+                                                          {DecimalConstant("0.4"), true},
+                                                          {TextConstant("0.4"), true},
+                                                          {TextConstant("0.0"), false},
+                                                          {duration(1000), true},
+                                                          {duration(0), false},
+                                                          {date(1), true},
+                                                          {date(0), false}};
+  for (const auto& [value, holds] : cases) {
+    SCOPED_TRACE(value.DebugString());
+    const std::string truth = holds ? "1 " : "0 ";
+    tipb::DAGRequest plan = ScanOfRows(1);
+    *AddStep(&plan, tipb::TypeSelection)->mutable_selection()->add_conditions() = value;
+    EXPECT_EQ(Select(plan, {{RowKey(1), RowOf(0, "")}}), holds ? "1 " : "");
+    EXPECT_EQ(ValueOf(Apply(tipb::LogicalAnd, {IntConstant(1), value})), truth);
+    EXPECT_EQ(ValueOf(Apply(tipb::LogicalOr, {value, IntConstant(0)})), truth);
+    EXPECT_EQ(ValueOf(Apply(tipb::LogicalXor, {value, IntConstant(0)})), truth);
+    EXPECT_EQ(ValueOf(Apply(tipb::IfInt, {value, IntConstant(1), IntConstant(0)})), truth);
+    EXPECT_EQ(ValueOf(Apply(tipb::CaseWhenInt, {value, IntConstant(1), IntConstant(0)})), truth);
+  }
+}
+
+TEST(Functions, AreSummedAsTiDBWouldSumThem) {
+  const auto sum = [](const tipb::Expr& argument) {
+    tipb::DAGRequest plan = ScanOfRows(1);
+    *AddStep(&plan, tipb::TypeAggregation)->mutable_aggregation()->add_agg_func() =
+        Node(tipb::Sum, TypeOf(SqlType::kDouble), "", {argument});
+    return Select(plan, {{RowKey(0), RowOf(2, "")}, {RowKey(1), RowOf(2, "")}});
+  };
+  tipb::Expr size = ColumnAt(1, SqlType::kEnum);
+  for (const char* name : {"10", "20"}) size.mutable_field_type()->add_elems(name);
+  for (const int choice : {tipb::IfString, tipb::CaseWhenString}) {
+    EXPECT_EQ(
+        sum(Apply(choice, {ColumnAt(0), size, TextConstant("0.5")}, TypeOf(SqlType::kVarString))),
+        "2.500000 ");
+  }
+  EXPECT_EQ(sum(Apply(tipb::CastIntAsReal, {IntConstant(20'261'227)}, TypeOf(SqlType::kFloat))),
+            "40522456.000000 ");
+}
+
 TEST(Functions, NullIsUnknown) {
   EXPECT_EQ(ValueOf(Apply(tipb::LogicalOr, {NullConstant(), IntConstant(2)})), "1 ");
   EXPECT_EQ(ValueOf(Apply(tipb::LogicalOr, {NullConstant(), IntConstant(0)})), "NULL ");
