@@ -608,7 +608,8 @@ void Server::Parts::RegisterStoreCalls(rpc::Methods& methods) {
       [this](const store::RequestHeader& header, std::vector<std::string> keys,
              store::SplitDone done) {
         node_->splitter().Split(header, std::move(keys), std::move(done));
-      });
+      },
+      options_.query_memory_bytes);
   store_calls_->Register(&methods);
   batch_ = std::make_unique<rpc::BatchService>(*raw_, *txn_, *store_calls_, rpc::BatchLimits(),
                                                &slow_, &unsupported_);

@@ -37,6 +37,7 @@ struct ServerOptions {
   client::TlsFiles tls = {};  // Of connections from clients, and between nodes.
   std::size_t replicas = 0;   // Of the keys, when the cluster begins; zero: one on every node.
   std::uint64_t block_cache_bytes = std::uint64_t{64} << 20;
+  std::uint64_t query_memory_bytes = std::uint64_t{1} << 30;
   std::size_t write_buffer_bytes = engine::RocksOptions().write_buffer_bytes;
   wal::Options log = {};
   std::size_t log_streams = 1;  // Each with a thread and a directory.

@@ -32,8 +32,10 @@ class Folding final : public Aggregate {
     for (std::size_t group = 0; group < states_.size(); ++group) {
       results.Set(group, rule_.Result(states_[group]));
     }
-    states_.clear();
+    states_ = decltype(states_)();
   }
+
+  std::size_t state_bytes() const override { return sizeof(typename Rule::State); }
 
  private:
   const Rule rule_;
@@ -110,8 +112,11 @@ struct BitRule : RuleParts {
 template <class T>
 class Choice final : public Aggregate {
  public:
-  Choice(FieldType type, ExpressionPtr argument, tipb::ExprType which)
-      : Aggregate(std::move(type), std::move(argument)), which_(which) {}
+  Choice(FieldType type, ExpressionPtr argument, tipb::ExprType which, Context& context)
+      : Aggregate(std::move(type), std::move(argument)),
+        which_(which),
+        context_(context),
+        strings_(context.memory()) {}
 
   void Add(const Column& values, Rows rows, Rows groups, std::size_t group_count) override {
     states_.resize(group_count);
@@ -121,9 +126,16 @@ class Choice final : public Aggregate {
       const bool is_first = !std::exchange(state.has_rows, true);
       if (values.is_null(rows[i]) || (which_ == tipb::First && !is_first)) continue;
       const T& value = in[rows[i]];
-      if (state.value && !IsBetter(value, *state.value)) continue;
-      if constexpr (kIsText) text_bytes_ += value.size() - (state.value ? state.value->size() : 0);
-      state.value = Kept(value);
+      if constexpr (kIsText) {
+        const std::size_t old_bytes = state.value ? state.value->size() : 0;
+        if (!context_.CheckTimeAfter(old_bytes)) return;
+        if (state.value && !IsBetter(value, *state.value)) continue;
+        if (!strings_.Grow(value.size())) return;
+        strings_.Shrink(old_bytes);
+      } else if (state.value && !IsBetter(value, *state.value)) {
+        continue;
+      }
+      state.value.emplace(value);
     }
   }
 
@@ -136,11 +148,12 @@ class Choice final : public Aggregate {
         results.Set(group, value);
       }
     }
-    states_.clear();
-    text_bytes_ = 0;
+    states_ = decltype(states_)();
+    strings_.Reset();
   }
 
-  std::size_t text_bytes() const override { return text_bytes_; }
+  std::size_t state_bytes() const override { return sizeof(State); }
+  std::size_t text_bytes() const override { return strings_.bytes(); }
 
  private:
   static constexpr bool kIsText = std::is_same_v<T, Text>;
@@ -166,8 +179,9 @@ class Choice final : public Aggregate {
   }
 
   const tipb::ExprType which_;
+  Context& context_;
+  Reservation strings_;
   std::vector<State> states_;
-  std::size_t text_bytes_ = 0;
 };
 
 using AggregatePtr = std::unique_ptr<Aggregate>;
@@ -221,7 +235,7 @@ Result<AggregatePtr> BuildChoice(const FieldType& type, const tipb::Expr& functi
     RUTILE_RETURN_IF_ERROR(of.collation.CheckServed());
   }
   return ForKind(type.kind, [&]<class T>(const T&) {
-    return std::make_unique<Choice<T>>(type, std::move(built), function.tp());
+    return std::make_unique<Choice<T>>(type, std::move(built), function.tp(), builder.context());
   });
 }
 

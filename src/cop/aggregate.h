@@ -30,7 +30,9 @@ class Aggregate {
   virtual void Add(const Column& values, Rows rows, Rows groups, std::size_t group_count) = 0;
   // Moves the results of all groups to a column that has as many rows, and begins anew.
   virtual void MoveTo(Column& results, Arena& texts) = 0;
-  // Beside what each group takes in any case.
+  // Returns the size of one group's state, for which the caller reserves memory.
+  virtual std::size_t state_bytes() const = 0;
+  // Returns the size of the strings in all states, for which it reserves memory itself.
   virtual std::size_t text_bytes() const { return 0; }
 
  private:

@@ -14,11 +14,12 @@ namespace {
 // The keys come sorted, so equal values follow each other.
 class IndexHistogram final : public Job {
  public:
-  explicit IndexHistogram(const tipb::AnalyzeIndexReq& request)
+  IndexHistogram(const tipb::AnalyzeIndexReq& request, MemoryBudget& budget)
       : columns_(request.num_columns()),
         most_buckets_(static_cast<std::size_t>(std::max<std::int64_t>(request.bucket_size(), 2))),
         most_frequent_(static_cast<std::size_t>(std::max(request.top_n_size(), 0))),
-        sketch_(request.sketch_size()) {}
+        memory_(budget),
+        sketch_(request.sketch_size(), budget) {}
 
   bool needs_values() const override { return false; }
 
@@ -34,16 +35,14 @@ class IndexHistogram final : public Job {
     ++repeats_;
   }
 
-  std::size_t kept_bytes() const override {
-    return sketch_.bytes() +
-           (2 * buckets_.size() + frequent_.size()) * (value_.size() + sizeof(tipb::Bucket));
-  }
+  Status EndBatch() override { return memory_.budget().status(); }
 
   Result<std::string> Finish() override {
     if (is_damaged_) {
       return Status(Code::kCorruption, "a key does not have the columns of its index");
     }
     EndRun();
+    RUTILE_RETURN_IF_ERROR(memory_.budget().status());
     tipb::AnalyzeIndexResp response;
     response.mutable_hist()->set_ndv(different_);
     for (tipb::Bucket& bucket : buckets_) {
@@ -61,8 +60,17 @@ class IndexHistogram final : public Job {
   }
 
  private:
+  // Reserves memory for one more bucket and one more frequent value. Each value counts as the
+  // longest so far, three times: here, in the response, and in its encoding.
+  bool ReserveRun() {
+    constexpr std::size_t kValueOverheadBytes = 96;
+    longest_value_ = std::max(longest_value_, value_.size());
+    const std::size_t values = 2 * (buckets_.size() + 1) + frequent_.size() + 1;
+    return memory_.GrowTo(3 * values * (longest_value_ + kValueOverheadBytes));
+  }
+
   void EndRun() {
-    if (repeats_ == 0) return;
+    if (repeats_ == 0 || !ReserveRun()) return;
     sketch_.Add(value_);
     if (frequent_.size() < most_frequent_ ||
         (most_frequent_ > 0 && repeats_ > frequent_.begin()->first)) {
@@ -114,13 +122,15 @@ class IndexHistogram final : public Job {
   std::int64_t bucket_rows_ = 1;
   std::vector<tipb::Bucket> buckets_;
   std::set<std::pair<std::int64_t, std::string>> frequent_;
+  std::size_t longest_value_ = 0;
+  Reservation memory_;
   FmSketch sketch_;
 };
 
 }  // namespace
 
-Result<JobPtr> MakeIndexHistogram(const tipb::AnalyzeIndexReq& request) {
-  return JobPtr(std::make_unique<IndexHistogram>(request));
+Result<JobPtr> MakeIndexHistogram(const tipb::AnalyzeIndexReq& request, MemoryBudget& budget) {
+  return JobPtr(std::make_unique<IndexHistogram>(request, budget));
 }
 
 }  // namespace rutile::cop

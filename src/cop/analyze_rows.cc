@@ -5,6 +5,7 @@
 #include "base/random.h"
 #include "cop/analyze.h"
 #include "cop/fm_sketch.h"
+#include "cop/request_parser.h"
 #include "cop/scan.h"
 
 namespace rutile::cop {
@@ -12,28 +13,41 @@ namespace {
 
 class RowSampling final : public Job {
  public:
-  RowSampling(const tipb::AnalyzeColumnsReq& request, std::uint64_t seed)
+  RowSampling(const tipb::AnalyzeColumnsReq& request, std::uint64_t seed,
+              const Resources& resources, Reservation strings)
       : sample_size_(static_cast<std::size_t>(std::max<std::int64_t>(request.sample_size(), 0))),
         sample_rate_(request.sample_rate()),
-        random_(seed) {}
+        random_(seed),
+        context_(Session(), resources),
+        strings_(std::move(strings)),
+        joined_memory_(resources.memory),
+        sample_memory_(resources.memory) {}
 
   Status Build(const tipb::AnalyzeColumnsReq& request) {
     RUTILE_ASSIGN_OR_RETURN(
         scan_, Scan::OfTable(request.columns_info(), request.primary_column_ids(), context_));
     const std::size_t count = scan_->types().size();
+    constexpr std::size_t kTallyBytes = 512;
+    const std::size_t tallies = count + static_cast<std::size_t>(request.column_groups_size());
+    if (!context_.Reserve(tallies * kTallyBytes)) return context_.status();
+    tallies_.reserve(tallies);
+    buffer_bytes_.resize(count);
     datums_.resize(count);
     keys_.resize(count);
     for (std::size_t i = 0; i < count; ++i) {
-      tallies_.push_back({.columns = {i}, .sketch = FmSketch(request.sketch_size())});
+      tallies_.push_back(
+          {.columns = {i}, .sketch = FmSketch(request.sketch_size(), context_.memory())});
     }
     for (const tipb::AnalyzeColumnGroup& group : request.column_groups()) {
+      const auto size = static_cast<std::size_t>(group.column_offsets_size());
+      if (!context_.Reserve(size * sizeof(std::size_t))) return context_.status();
       std::vector<std::size_t> columns(group.column_offsets().begin(),
                                        group.column_offsets().end());
       if (std::ranges::any_of(columns, [count](std::size_t place) { return place >= count; })) {
         return Status(Code::kInvalidArgument, "a group names a column that is not analyzed");
       }
-      tallies_.push_back(
-          {.columns = std::move(columns), .sketch = FmSketch(request.sketch_size())});
+      tallies_.push_back({.columns = std::move(columns),
+                          .sketch = FmSketch(request.sketch_size(), context_.memory())});
     }
     return {};
   }
@@ -43,9 +57,18 @@ class RowSampling final : public Job {
     scan_->Add(key, value, commit);
   }
 
+  std::size_t wanted() const override {
+    const std::size_t row_bytes = 1 + scan_->default_bytes();
+    return std::clamp<std::size_t>(
+        std::min(kBatchCells / (1 + datums_.size()), 4 * kBatchBytes / row_bytes), 1, kBatchRows);
+  }
+
   Status EndBatch() override {
+    context_.BeginStep();
     const Batch& batch = scan_->TakeBatch();
+    ReserveBuffers(batch);
     for (const std::uint32_t row : batch.rows) {
+      if (context_.has_failed()) break;
       for (std::size_t i = 0; i < datums_.size(); ++i) {
         datums_[i].clear();
         keys_[i].clear();
@@ -60,13 +83,8 @@ class RowSampling final : public Job {
     return context_.status();
   }
 
-  std::size_t kept_bytes() const override {
-    std::size_t bytes = sample_bytes_;
-    for (const Tally& tally : tallies_) bytes += tally.sketch.bytes();
-    return bytes;
-  }
-
   Result<std::string> Finish() override {
+    RUTILE_RETURN_IF_ERROR(context_.status());
     tipb::AnalyzeColumnsResp response;
     tipb::RowSampleCollector* out = response.mutable_row_collector();
     out->set_count(rows_);
@@ -88,6 +106,27 @@ class RowSampling final : public Job {
     std::int64_t bytes = 0;
   };
 
+  // Reserves memory for the datum and the key of each column's longest value. Each buffer may have
+  // twice the capacity that it needs.
+  void ReserveBuffers(const Batch& batch) {
+    for (std::size_t i = 0; i < buffer_bytes_.size(); ++i) {
+      const std::size_t longest = LongestString(*batch.columns[i], batch.rows);
+      const std::size_t bytes = 2 * (longest + MaxGroupKeyBytes(longest));
+      if (bytes > buffer_bytes_[i] && context_.Reserve(bytes - buffer_bytes_[i]))
+        buffer_bytes_[i] = bytes;
+    }
+  }
+
+  // Returns the memory of a sample with these values, here and in the encoded response.
+  template <class Datums>
+  static std::size_t SampleBytes(const Datums& datums) {
+    constexpr std::size_t kSampleOverheadBytes = 256;
+    constexpr std::size_t kDatumOverheadBytes = 64;
+    std::size_t bytes = kSampleOverheadBytes;
+    for (const std::string& datum : datums) bytes += 2 * datum.size() + kDatumOverheadBytes;
+    return bytes;
+  }
+
   void Count(Tally& tally) {
     const auto is_null = [this](std::size_t i) {
       return datums_[i].front() == static_cast<char>(DatumFlag::kNull);
@@ -96,6 +135,9 @@ class RowSampling final : public Job {
       ++tally.nulls;
       return;
     }
+    std::size_t size = 0;
+    for (const std::size_t i : tally.columns) size += keys_[i].size();
+    if (!context_.CheckTimeAfter(size + 1) || !joined_memory_.GrowTo(3 * size)) return;
     joined_.clear();
     for (const std::size_t i : tally.columns) {
       joined_ += keys_[i];
@@ -117,50 +159,57 @@ class RowSampling final : public Job {
     if (samples_.size() == sample_size_) {
       if (weight <= samples_.front().weight()) return;
       std::ranges::pop_heap(samples_, heavier);
-      sample_bytes_ -= samples_.back().SpaceUsedLong();
+      sample_memory_.Shrink(SampleBytes(samples_.back().row()));
       samples_.pop_back();
     }
     AddSample(weight);
-    std::ranges::push_heap(samples_, heavier);
+    if (!context_.has_failed()) std::ranges::push_heap(samples_, heavier);
   }
 
   void AddSample(std::int64_t weight) {
+    if (!sample_memory_.Grow(SampleBytes(datums_))) return;
     tipb::RowSample& sample = samples_.emplace_back();
     sample.set_weight(weight);
     for (const std::string& datum : datums_) sample.add_row(datum);
-    sample_bytes_ += sample.SpaceUsedLong();
   }
 
   const std::size_t sample_size_;
   const double sample_rate_;
   SeededRandom random_;
-  Context context_{Session()};
+  Context context_;
+  const Reservation strings_;
   std::unique_ptr<Scan> scan_;
   // Of the current row: its values, and what they are told apart by.
   std::vector<std::string> datums_;
   std::vector<std::string> keys_;
+  std::vector<std::size_t> buffer_bytes_;  // This much is reserved for each column's two buffers.
+  Reservation joined_memory_;
   std::string joined_;
 
   std::int64_t rows_ = 0;
   std::vector<Tally> tallies_;
   std::vector<tipb::RowSample> samples_;
-  std::size_t sample_bytes_ = 0;
+  Reservation sample_memory_;
 };
 
 }  // namespace
 
-Result<JobPtr> MakeRowSampling(const tipb::AnalyzeColumnsReq& request, std::uint64_t seed) {
-  auto job = std::make_unique<RowSampling>(request, seed);
+Result<JobPtr> MakeRowSampling(const tipb::AnalyzeColumnsReq& request, std::uint64_t seed,
+                               const Resources& resources, Reservation strings) {
+  auto job = std::make_unique<RowSampling>(request, seed, resources, std::move(strings));
   RUTILE_RETURN_IF_ERROR(job->Build(request));
   return JobPtr(std::move(job));
 }
 
-Result<JobPtr> MakeAnalyzeJob(std::string_view request, std::uint64_t seed) {
+Result<JobPtr> MakeAnalyzeJob(std::string_view request, std::uint64_t seed,
+                              const Resources& resources) {
   tipb::AnalyzeReq parsed;
-  RUTILE_RETURN_IF_ERROR(ParseRequest(request, &parsed));
-  if (parsed.tp() == tipb::TypeFullSampling) return MakeRowSampling(parsed.col_req(), seed);
+  RUTILE_ASSIGN_OR_RETURN(ParsedMemory memory, ParseRequest(request, resources.memory, &parsed));
+  if (parsed.tp() == tipb::TypeFullSampling) {
+    return MakeRowSampling(parsed.col_req(), seed, resources, std::move(memory.strings));
+  }
   if (parsed.tp() == tipb::TypeIndex && parsed.idx_req().version() == 2) {
-    return MakeIndexHistogram(parsed.idx_req());
+    return MakeIndexHistogram(parsed.idx_req(), resources.memory);
   }
   return Status(Code::kUnimplemented, "statistics of the first version (" +
                                           tipb::AnalyzeType_Name(parsed.tp()) +

@@ -11,7 +11,7 @@ template <class Response>
 Response Analyzed(const tipb::AnalyzeReq& request, const Pairs& pairs) {
   Response response;
   EXPECT_TRUE(response.ParseFromString(
-      Feed(MakeAnalyzeJob(request.SerializeAsString(), 1), pairs).value()));
+      Feed(MakeAnalyzeJob(request.SerializeAsString(), 1, AmpleResources()), pairs).value()));
   return response;
 }
 
@@ -57,8 +57,9 @@ TEST(Statistics, OfAnIndexAreAHistogramAndItsMostFrequentValues) {
   request.mutable_idx_req()->set_num_columns(1);
   request.mutable_idx_req()->set_bucket_size(8);
   request.mutable_idx_req()->set_top_n_size(1);
-  EXPECT_THAT(ShowAnswer(Feed(MakeAnalyzeJob(request.SerializeAsString(), 1), {})),
-              ::testing::HasSubstr("tidb_analyze_version"));
+  EXPECT_THAT(
+      ShowAnswer(Feed(MakeAnalyzeJob(request.SerializeAsString(), 1, AmpleResources()), {})),
+      ::testing::HasSubstr("tidb_analyze_version"));
   request.mutable_idx_req()->set_version(2);
   const auto found = Analyzed<tipb::AnalyzeIndexResp>(request, pairs);
   EXPECT_EQ(found.hist().ndv(), 701);
@@ -75,7 +76,7 @@ TEST(Checksums, JoinThoseOfAllPairsUnderTheirFormerPrefix) {
   request.mutable_rule()->set_new_prefix("new");
   request.mutable_rule()->set_old_prefix("o");
   const auto run = [&](const Pairs& pairs) {
-    return Feed(MakeChecksumJob(request.SerializeAsString()), pairs);
+    return Feed(MakeChecksumJob(request.SerializeAsString(), AmpleResources()), pairs);
   };
   tipb::ChecksumResponse sums;
   ASSERT_TRUE(sums.ParseFromString(run({{"new1", "a"}, {"new2", "bc"}}).value()));

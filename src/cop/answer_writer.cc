@@ -84,6 +84,26 @@ struct ChunkWriter {
 
 }  // namespace
 
+std::size_t MaxEncodedBytes(const Batch& batch, std::span<const OutputColumn> output) {
+  // A column of a chunk starts with two counts and an offset, and rounds its bitmap up.
+  constexpr std::size_t kColumnHeaderBytes = 17;
+  // This holds a flag and a varint, or a word and a bit.
+  constexpr std::size_t kValueBytes = 11;
+  std::size_t bytes = 0;
+  for (const OutputColumn& one : output) {
+    std::size_t row_bytes = kValueBytes;
+    if (one.type.kind == Kind::kDecimal) row_bytes = kChunkDecimalBytes + 1;
+    if (one.type.is_hybrid()) row_bytes += sizeof(std::uint64_t) + one.type.max_text_bytes();
+    bytes += kColumnHeaderBytes + batch.rows.size() * row_bytes;
+    if (one.type.kind != Kind::kString) continue;
+    const Column& column = *batch.columns[one.place];
+    const std::vector<Text>& values = column.values<Text>();
+    for (const std::uint32_t row : batch.rows)
+      bytes += column.is_null(row) ? 0 : values[row].size();
+  }
+  return bytes;
+}
+
 void PutDatumRows(const Batch& batch, std::span<const OutputColumn> output, const TimeZone& zone,
                   std::string* out) {
   for (const std::uint32_t row : batch.rows) {

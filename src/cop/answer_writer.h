@@ -15,6 +15,9 @@ struct OutputColumn {
   FieldType type = {};
 };
 
+// Returns an upper bound of the bytes that either encoding appends for the batch.
+std::size_t MaxEncodedBytes(const Batch& batch, std::span<const OutputColumn> output);
+
 // The two encodings of rows. Row after row, as datums:
 void PutDatumRows(const Batch& batch, std::span<const OutputColumn> output, const TimeZone& zone,
                   std::string* out);

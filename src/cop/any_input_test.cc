@@ -147,7 +147,6 @@ TEST_F(AnyInput, DamagedPairsAreReadOrNamed) {
 }
 
 TEST_F(AnyInput, DamagedPlansAreRunOrRefused) {
-  const StillClock clock;
   int run = 0;
   for (int i = 0; i < Rounds(4000); ++i) {
     tipb::DAGRequest plan = ScanOfRows(1);
@@ -161,7 +160,7 @@ TEST_F(AnyInput, DamagedPlansAreRunOrRefused) {
     *step->mutable_aggregation()->add_agg_func() =
         Node(static_cast<tipb::ExprType>(tipb::Count + static_cast<int>(random_.Below(10))),
              AnyType(static_cast<Kind>(random_.Below(6))), "", {any});
-    run += Feed(MakeSelectJob(Damaged(plan.SerializeAsString()), clock),
+    run += Feed(MakeSelectJob(Damaged(plan.SerializeAsString()), AmpleResources()),
                 {{RowKey(1), RowOf(1, "")}, {RowKey(2), RowOf(1, "a")}})
                    .ok()
                ? 1

@@ -253,10 +253,10 @@ std::optional<Text> TextToText(const Function& call, const Text& text) {
   const bool is_binary = type.is_binary;
   if (text.size() <= length) {
     if (!is_binary || type.sql != SqlType::kChar) return text;
-    // Longer ones are refused without being made.
-    const std::size_t padding = std::min(length, Context::kMostTextBytes + 1) - text.size();
-    if (call.context().has_failed()) return std::nullopt;
-    return call.context().Keep(std::string(text).append(padding, '\0'));
+    const std::span<char> padded = call.context().texts().Allocate(length);
+    if (padded.size() < length) return std::nullopt;
+    std::fill(std::ranges::copy(text, padded.begin()).out, padded.end(), '\0');
+    return Text(padded.data(), padded.size());
   }
   Text rest = is_binary ? text.substr(length) : text;
   for (std::size_t i = 0; !is_binary && i < length && !rest.empty(); ++i) TakeCharacter(&rest);

@@ -100,10 +100,13 @@ void Collation::PutKey(std::string_view text, std::string* out) const {
   }
 }
 
-bool Collation::Matches(std::string_view text, std::string_view pattern, char escape) const {
+bool Collation::Matches(std::string_view text, std::string_view pattern, char escape,
+                        const std::function<bool()>& may_continue) const {
+  constexpr std::size_t kStepsBetweenChecks = std::size_t{1} << 16;
   // Where to try again after the last '%': it may take one more character.
   std::optional<std::pair<std::string_view, std::string_view>> retry;
-  while (!text.empty() || !pattern.empty()) {
+  for (std::size_t step = 1; !text.empty() || !pattern.empty(); ++step) {
+    if (step % kStepsBetweenChecks == 0 && may_continue && !may_continue()) return false;
     const char next = pattern.empty() ? '\0' : pattern.front();
     if (next == '%' && next != escape) {
       pattern.remove_prefix(1);

@@ -2,6 +2,7 @@
 
 #include <compare>
 #include <cstdint>
+#include <functional>
 #include <string>
 #include <string_view>
 
@@ -25,8 +26,10 @@ class Collation {
   std::strong_ordering Compare(std::string_view a, std::string_view b) const;
   // Appends what is the same for texts that compare as equal.
   void PutKey(std::string_view text, std::string* out) const;
-  // SQL's LIKE.
-  bool Matches(std::string_view text, std::string_view pattern, char escape) const;
+  // SQL's LIKE. Its time can grow with the product of both lengths, so it calls `may_continue` now
+  // and then, if there is one, and gives up when that returns false.
+  bool Matches(std::string_view text, std::string_view pattern, char escape,
+               const std::function<bool()>& may_continue = {}) const;
 
  private:
   enum class Rule : std::uint8_t { kBytes, kPadded, kGeneral, kUnknown };

@@ -41,23 +41,27 @@ void PutValueKey(Duration value, const FieldType& type, std::string* out) {
 
 }  // namespace
 
-std::string_view Arena::Keep(std::string_view bytes) {
-  if (bytes.empty()) return {};
-  if (bytes.size() > free_.size()) {
-    constexpr std::size_t kLeastBlock = std::size_t{4} << 10;
-    constexpr std::size_t kMostBlock = std::size_t{64} << 10;
-    const std::size_t size = std::max(bytes.size(), std::clamp(bytes_, kLeastBlock, kMostBlock));
+std::span<char> Arena::Allocate(std::size_t bytes) {
+  if (bytes > free_.size()) {
+    constexpr std::size_t kMinBlockBytes = std::size_t{4} << 10;
+    constexpr std::size_t kMaxBlockBytes = std::size_t{64} << 10;
+    const std::size_t size =
+        std::max(bytes, std::clamp(memory_.bytes(), kMinBlockBytes, kMaxBlockBytes));
+    if (!memory_.Grow(size)) return {};
     blocks_.push_back(std::make_unique_for_overwrite<char[]>(size));
     free_ = {blocks_.back().get(), size};
-    bytes_ += size;
   }
-  const std::string_view kept(free_.data(), bytes.size());
-  std::memcpy(free_.data(), bytes.data(), bytes.size());
-  free_ = free_.subspan(bytes.size());
-  return kept;
+  const std::span<char> allocated = free_.first(bytes);
+  free_ = free_.subspan(bytes);
+  return allocated;
 }
 
-void Arena::Clear() { *this = Arena(); }
+std::string_view Arena::Keep(std::string_view bytes) {
+  const std::span<char> kept = Allocate(bytes.size());
+  if (kept.empty()) return {};
+  std::memcpy(kept.data(), bytes.data(), bytes.size());
+  return {kept.data(), kept.size()};
+}
 
 Column::Column(Kind kind) {
   switch (kind) {
@@ -75,8 +79,24 @@ void Column::Resize(std::size_t rows) {
   std::visit([rows](auto& values) { values.resize(rows); }, values_);
 }
 
-std::size_t Column::bytes() const {
-  return WithValues([](const auto& values) { return values.capacity() * (sizeof values[0] + 1); });
+std::size_t CellBytes(Kind kind) {
+  return Column(kind).WithValues([]<class T>(const std::vector<T>&) { return sizeof(T) + 1; });
+}
+
+std::size_t RowBytes(std::span<const FieldType> types) {
+  std::size_t bytes = 0;
+  for (const FieldType& type : types) bytes += CellBytes(type.kind);
+  return bytes;
+}
+
+std::size_t LongestString(const Column& column, Rows rows) {
+  if (column.kind() != Kind::kString) return 0;
+  const std::vector<Text>& values = column.values<Text>();
+  std::size_t longest = 0;
+  for (const std::uint32_t row : rows) {
+    if (!column.is_null(row)) longest = std::max(longest, values[row].size());
+  }
+  return longest;
 }
 
 void Column::SetFrom(std::size_t row, const Column& other, std::size_t other_row, Arena* arena) {
@@ -106,14 +126,11 @@ void PutGroupKey(const Column& column, std::size_t row, const FieldType& type, s
   column.WithValues([&](const auto& values) { PutValueKey(values[row], type, out); });
 }
 
-Table::Table(std::span<const FieldType> types) {
+// A vector that doubles takes three times its size while it moves.
+Table::Table(std::span<const FieldType> types, MemoryBudget& budget)
+    : texts(budget), row_bytes_(3 * RowBytes(types) + 2 * sizeof(std::uint32_t)), cells_(budget) {
+  columns.reserve(types.size());
   for (const FieldType& type : types) columns.emplace_back(type.kind);
-}
-
-std::size_t Table::bytes() const {
-  std::size_t sum = texts.bytes();
-  for (const Column& column : columns) sum += column.bytes();
-  return sum;
 }
 
 Rows FirstRows(std::size_t count, std::vector<std::uint32_t>* numbers) {

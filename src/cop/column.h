@@ -15,20 +15,25 @@
 #include "cop/date_time.h"
 #include "cop/decimal.h"
 #include "cop/field_type.h"
+#include "cop/memory_budget.h"
 
 namespace rutile::cop {
 
-// Holds the bytes of texts until it is cleared. They stay where they are when it moves.
+// Holds the bytes of strings until it is cleared. They stay where they are when it moves.
 class Arena {
  public:
+  explicit Arena(MemoryBudget& budget) : memory_(budget) {}
+
+  // These return nothing if the budget refuses.
+  std::span<char> Allocate(std::size_t bytes);
   std::string_view Keep(std::string_view bytes);
-  void Clear();
-  std::size_t bytes() const { return bytes_; }
+  void Clear() { *this = Arena(memory_.budget()); }
+  std::size_t bytes() const { return memory_.bytes(); }
 
  private:
+  Reservation memory_;
   std::vector<std::unique_ptr<char[]>> blocks_;
   std::span<char> free_;
-  std::size_t bytes_ = 0;
 };
 
 // An unsigned integer has the same bits as the std::int64_t that holds it.
@@ -43,7 +48,6 @@ class Column {
   std::size_t size() const { return nulls_.size(); }
   // Further rows are NULL.
   void Resize(std::size_t rows);
-  std::size_t bytes() const;
 
   bool is_null(std::size_t row) const { return nulls_[row] != 0; }
   // T is of its kind. The place of a NULL holds anything.
@@ -78,6 +82,11 @@ class Column {
       values_;
 };
 
+// Returns the memory that one row takes in a column of this kind, without the bytes of a string.
+std::size_t CellBytes(Kind kind);
+// Returns the same for a row of such columns.
+std::size_t RowBytes(std::span<const FieldType> types);
+
 template <class T>
 constexpr Kind KindOf() {
   if constexpr (std::is_same_v<T, std::int64_t>) return Kind::kInt;
@@ -111,6 +120,11 @@ void PutGroupKey(const Column& column, std::size_t row, const FieldType& type, s
 
 using Rows = std::span<const std::uint32_t>;
 
+// Returns the size of the longest string in these rows, or zero for a column of another kind.
+std::size_t LongestString(const Column& column, Rows rows);
+// Returns an upper bound of what PutGroupKey() appends for a value whose string has `bytes` bytes.
+inline std::size_t MaxGroupKeyBytes(std::size_t bytes) { return 2 * bytes + 128; }
+
 // Columns of `size` rows, of which those in `rows` count. It owns nothing.
 struct Batch {
   std::vector<const Column*> columns = {};
@@ -119,12 +133,21 @@ struct Batch {
 };
 
 // Rows that outlive the batches that they are from.
-struct Table {
-  explicit Table(std::span<const FieldType> types);
-  std::size_t bytes() const;
+class Table {
+ public:
+  Table(std::span<const FieldType> types, MemoryBudget& budget);
 
-  std::vector<Column> columns = {};
-  Arena texts = {};
+  // Reserves memory for one more row in each column, and for its place in a sort order. Returns
+  // false if the budget refuses.
+  bool ReserveRow() { return cells_.Grow(row_bytes_); }
+  std::size_t bytes() const { return cells_.bytes() + texts.bytes(); }
+
+  std::vector<Column> columns;
+  Arena texts;
+
+ private:
+  std::size_t row_bytes_;
+  Reservation cells_;
 };
 
 // 0, 1, 2 and so on. Valid until `numbers` changes.

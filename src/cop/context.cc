@@ -30,12 +30,16 @@ SqlError SqlError::WrongTime(std::string_view value) {
   return {.code = kWrongValue, .message = "Incorrect datetime value: " + InQuotes(value)};
 }
 
-Text Context::Keep(std::string_view text) {
-  if (texts_.bytes() + text.size() <= kMostTextBytes) return texts_.Keep(text);
-  Abort(Status(Code::kResourceExhausted,
-               "the query makes more than " + std::to_string(kMostTextBytes >> 20) +
-                   " MiB of text for one batch of rows; have it make shorter ones"));
-  return {};
+bool Context::CheckTime() {
+  unchecked_bytes_ = 0;
+  if (!has_failed() && resources_.clock.Now() > deadline_) {
+    Abort(
+        Status(Code::kDeadlineExceeded,
+               "the coprocessor spent more than " +
+                   std::to_string(ToMilliseconds(resources_.max_step_time)) +
+                   " ms on one batch of rows; simplify the query's expressions or LIKE patterns"));
+  }
+  return !has_failed();
 }
 
 std::nullopt_t Context::Fail(SqlError error) {
@@ -63,7 +67,11 @@ std::nullopt_t Context::NoteDivisionByZero() {
 
 void Context::Warn(SqlError warning) {
   ++warning_count_;
-  if (warnings_.size() < session_.max_warnings) warnings_.push_back(std::move(warning));
+  // This covers the warning here, in the response, and in the encoded response.
+  constexpr std::size_t kWarningBytes = 1024;
+  if (warnings_.size() < session_.max_warnings && Reserve(kWarningBytes)) {
+    warnings_.push_back(std::move(warning));
+  }
 }
 
 void Context::Abort(Status status) {

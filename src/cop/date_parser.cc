@@ -66,7 +66,8 @@ std::vector<std::string_view> SplitFields(std::string_view text) {
   while (!text.empty()) {
     std::size_t end = std::min(text.find_first_not_of(kDigitCharacters), text.size());
     if (end + 1 == text.size()) ++end;  // A last character separates nothing.
-    fields.push_back(text.substr(0, end));
+    // One surplus field is enough to tell that there are too many. A string may have millions.
+    if (fields.size() <= kAllFields) fields.push_back(text.substr(0, end));
     text.remove_prefix(end);
     if (!text.empty() && !separates(text.front())) return {};
     while (!text.empty() && separates(text.front())) text.remove_prefix(1);

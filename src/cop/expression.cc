@@ -11,6 +11,11 @@
 namespace rutile::cop {
 namespace {
 
+// The memory of one expression, without its column.
+constexpr std::size_t kExpressionBytes = 320;
+// What an operator keeps for each of its expressions: types, columns and an aggregate.
+constexpr std::size_t kOperandBytes = 768;
+
 class ColumnReference final : public Expression {
  public:
   ColumnReference(FieldType type, std::size_t place) : Expression(std::move(type)), place_(place) {}
@@ -142,19 +147,37 @@ Status BadCall(int id, const std::string& what) {
 
 template <auto kKernel>
 ExpressionPtr ExpressionBuilder::ApplyKernel(ExpressionPtr argument, FieldType type) {
-  ++columns_;
+  Count(type);
   Call call{.type = std::move(type), .arguments = {}, .context = context_};
   call.arguments.push_back(std::move(argument));
   return std::make_unique<Unary<kKernel>>(std::move(call));
 }
 
+void ExpressionBuilder::Count(const FieldType& type, bool has_own_column) {
+  // A refusal ends the build at the next expression.
+  context_.Reserve(kExpressionBytes);
+  if (type.kind == Kind::kString) ++row_cost_.strings;
+  row_cost_.plan_string_bytes += type.max_text_bytes();
+  if (!has_own_column) return;
+  ++row_cost_.columns;
+  // The column and two lists of rows may each have twice the capacity that they need.
+  row_cost_.cell_bytes += 2 * (CellBytes(type.kind) + 2 * sizeof(std::uint32_t));
+  if (type.is_binary && type.sql == SqlType::kChar && type.length > 0) {
+    row_cost_.plan_string_bytes += static_cast<std::size_t>(type.length);
+  }
+}
+
 Result<ExpressionPtr> ExpressionBuilder::Build(const tipb::Expr& expr) {
-  if (expr.tp() == tipb::ColumnRef) return BuildColumn(expr);
+  if (expr.tp() == tipb::ColumnRef) {
+    if (!context_.Reserve(kOperandBytes)) return context_.status();
+    return BuildColumn(expr);
+  }
   RUTILE_ASSIGN_OR_RETURN(const FieldType type, FieldType::Of(expr.field_type()));
   return BuildAs(expr, type.kind);
 }
 
 Result<ExpressionPtr> ExpressionBuilder::BuildAs(const tipb::Expr& expr, Kind kind) {
+  if (!context_.Reserve(kOperandBytes)) return context_.status();
   // TiDB sums the numbers of the ENUM in SUM(IF(c, e, ...)), not its names.
   if ((kind == Kind::kInt || kind == Kind::kReal) && HasEnumBranch(expr))
     return BuildBranchesAs(expr, kind);
@@ -167,7 +190,7 @@ Result<ExpressionPtr> ExpressionBuilder::BuildAs(const tipb::Expr& expr, Kind ki
 }
 
 Result<ExpressionPtr> ExpressionBuilder::BuildBranchesAs(const tipb::Expr& expr, Kind kind) {
-  ++columns_;
+  Count(FieldType::Of(kind));
   RUTILE_ASSIGN_OR_RETURN(
       const Signature* signature,
       FindSignature(kind == Kind::kInt ? tipb::CaseWhenInt : tipb::CaseWhenReal));
@@ -206,6 +229,7 @@ Result<ExpressionPtr> ExpressionBuilder::ToTruth(ExpressionPtr from) {
 }
 
 Result<ExpressionPtr> ExpressionBuilder::BuildAsItIs(const tipb::Expr& expr) {
+  RUTILE_RETURN_IF_ERROR(context_.status());
   if (expr.tp() == tipb::ColumnRef) return BuildColumn(expr);
   return expr.tp() == tipb::ScalarFunc ? BuildFunction(expr) : BuildConstant(expr);
 }
@@ -220,14 +244,17 @@ Result<ExpressionPtr> ExpressionBuilder::BuildColumn(const tipb::Expr& expr) {
   // The plan may look at it with another collation, or sign.
   Result<FieldType> named = FieldType::Of(expr.field_type());
   const bool fits = named.ok() && named.value().kind == input_[place].kind;
-  return ExpressionPtr(
-      std::make_unique<ColumnReference>(fits ? std::move(named).value() : input_[place], place));
+  FieldType type = fits ? std::move(named).value() : input_[place];
+  Count(type, /*has_own_column=*/false);
+  return ExpressionPtr(std::make_unique<ColumnReference>(std::move(type), place));
 }
 
 Result<ExpressionPtr> ExpressionBuilder::BuildConstant(const tipb::Expr& expr) {
-  ++columns_;
   RUTILE_ASSIGN_OR_RETURN(FieldType type, FieldType::Of(expr.field_type()));
-  if (expr.tp() == tipb::Null) return ExpressionPtr(std::make_unique<Constant>(std::move(type)));
+  if (expr.tp() == tipb::Null) {
+    Count(type);
+    return ExpressionPtr(std::make_unique<Constant>(std::move(type)));
+  }
   const std::optional<Kind> kind = KindOfConstant(expr.tp());
   if (!kind) {
     return Status(Code::kUnimplemented,
@@ -237,6 +264,8 @@ Result<ExpressionPtr> ExpressionBuilder::BuildConstant(const tipb::Expr& expr) {
     type = FieldType::Of(*kind);
     type.is_unsigned = expr.tp() == tipb::Uint64 || expr.tp() == tipb::MysqlBit;
   }
+  Count(type);
+  row_cost_.plan_string_bytes += expr.val().size();
   auto constant = std::make_unique<Constant>(std::move(type));
   if (constant->Set(expr.tp(), expr.val(), context_)) return ExpressionPtr(std::move(constant));
   return Status(Code::kInvalidArgument,
@@ -244,21 +273,25 @@ Result<ExpressionPtr> ExpressionBuilder::BuildConstant(const tipb::Expr& expr) {
 }
 
 Result<ExpressionPtr> ExpressionBuilder::BuildFunction(const tipb::Expr& expr) {
-  ++columns_;
   RUTILE_ASSIGN_OR_RETURN(const Signature* signature, FindSignature(expr.sig()));
   RUTILE_ASSIGN_OR_RETURN(FieldType type, FieldType::Of(expr.field_type()));
   if (type.kind != signature->result) return BadCall(expr.sig(), "is given a type that it has not");
   if (signature->collates) RUTILE_RETURN_IF_ERROR(type.collation.CheckServed());
+  Count(type);
+  // Other functions have other metadata, which could be large.
+  constexpr std::size_t kMaxMetadataBytes = 64;
   tipb::InUnionMetadata metadata;
   Call call{.type = std::move(type),
             .arguments = {},
             .context = context_,
-            .is_in_union = metadata.ParseFromString(expr.val()) && metadata.in_union()};
+            .is_in_union = expr.val().size() <= kMaxMetadataBytes &&
+                           metadata.ParseFromString(expr.val()) && metadata.in_union()};
   const auto count = static_cast<std::size_t>(expr.children_size());
   if (!signature->argument(0, count)) {
     return BadCall(expr.sig(), "does not take " + std::to_string(count) + " arguments");
   }
   for (const tipb::Expr& child : expr.children()) {
+    const RowCost before = row_cost_;
     RUTILE_ASSIGN_OR_RETURN(ExpressionPtr argument, BuildAsItIs(child));
     if (argument->type().is_opaque()) return BadCall(expr.sig(), "takes no JSON and no vectors");
     if (expr.sig() == tipb::CastStringAsInt && argument->type().is_hybrid()) {
@@ -269,6 +302,10 @@ Result<ExpressionPtr> ExpressionBuilder::BuildFunction(const tipb::Expr& expr) {
     }
     const Kind kind = *signature->argument(call.arguments.size(), count);
     RUTILE_ASSIGN_OR_RETURN(argument, Convert(std::move(argument), kind));
+    // IN searches its constants where they are, so they fill no columns.
+    if (signature->function == "in" && !call.arguments.empty() && argument->constant() != nullptr) {
+      row_cost_ = before;
+    }
     call.arguments.push_back(std::move(argument));
   }
   return signature->make(std::move(call));
@@ -279,6 +316,7 @@ Result<ExpressionPtr> ExpressionBuilder::Convert(ExpressionPtr from, Kind kind) 
   if (type.kind == kind) return from;
   FieldType to = FieldType::Of(kind);
   if (const Column* constant = from->constant(); constant != nullptr && constant->is_null(0)) {
+    Count(to);
     return ExpressionPtr(std::make_unique<Constant>(std::move(to)));
   }
   if (type.is_opaque()) {
@@ -294,7 +332,7 @@ Result<ExpressionPtr> ExpressionBuilder::Convert(ExpressionPtr from, Kind kind) 
 
 Result<ExpressionPtr> ExpressionBuilder::Apply(int signature, ExpressionPtr argument,
                                                FieldType type) {
-  ++columns_;
+  Count(type);
   RUTILE_ASSIGN_OR_RETURN(const Signature* found, FindSignature(signature));
   Call call{.type = std::move(type), .arguments = {}, .context = context_};
   call.arguments.push_back(std::move(argument));

@@ -33,6 +33,17 @@ class Expression {
 
 using ExpressionPtr = std::unique_ptr<Expression>;
 
+// What a plan's expressions need for each row of a batch. It decides how large a batch may be.
+struct RowCost {
+  // The columns that they fill, and the memory of one row of those.
+  std::size_t columns = 0;
+  std::size_t cell_bytes = 0;
+  // The number of string expressions. Each may lead to a copy of a stored value.
+  std::size_t strings = 0;
+  // The bytes of strings that come from the plan, such as constants and padding.
+  std::size_t plan_string_bytes = 0;
+};
+
 // Makes expressions of a plan's, and refuses what is not served.
 class ExpressionBuilder {
  public:
@@ -51,10 +62,12 @@ class ExpressionBuilder {
   // An integer that is not zero where it holds.
   Result<ExpressionPtr> BuildCondition(const tipb::Expr& expr);
 
-  // How many columns a batch takes for all that was built.
-  std::size_t columns() const { return columns_; }
+  // Returns the cost of everything that was built.
+  const RowCost& row_cost() const { return row_cost_; }
 
  private:
+  // Reserves the memory of an expression that is about to be made, and adds it to the row cost.
+  void Count(const FieldType& type, bool has_own_column = true);
   Result<ExpressionPtr> BuildAsItIs(const tipb::Expr& expr);
   Result<ExpressionPtr> BuildColumn(const tipb::Expr& expr);
   Result<ExpressionPtr> BuildConstant(const tipb::Expr& expr);
@@ -72,7 +85,7 @@ class ExpressionBuilder {
 
   Context& context_;
   std::vector<FieldType> input_;
-  std::size_t columns_ = 0;
+  RowCost row_cost_;
 };
 
 }  // namespace rutile::cop

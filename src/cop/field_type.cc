@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <optional>
+#include <utility>
 
 #include "proto/tipb.pb.h"
 
@@ -49,8 +50,16 @@ Result<FieldType> TypeOfProto(const Proto& proto, int length, int collation) {
                  .scale = is_temporal
                               ? std::clamp(proto.decimal(), 0, kMostFractionDigits)
                               : std::clamp(proto.decimal(), FieldType::kUnspecified, kMostScale),
-                 .collation = Collation(collation),
-                 .members = {proto.elems().begin(), proto.elems().end()}};
+                 .collation = Collation(collation)};
+  if (type.sql == SqlType::kEnum || type.sql == SqlType::kSet) {
+    FieldType::Members members{.names = {proto.elems().begin(), proto.elems().end()}};
+    for (const std::string& name : members.names) {
+      members.max_text_bytes = type.sql == SqlType::kEnum
+                                   ? std::max(members.max_text_bytes, name.size())
+                                   : members.max_text_bytes + name.size() + 1;
+    }
+    type.members = std::make_shared<const FieldType::Members>(std::move(members));
+  }
   return type;
 }
 
@@ -76,7 +85,6 @@ FieldType FieldType::Of(Kind kind) {
 }
 
 std::string FieldType::TextOf(std::uint64_t number) const {
-  if (sql == SqlType::kEnum) return number - 1 < members.size() ? members[number - 1] : "";
   std::string text;
   if (sql == SqlType::kBit) {
     for (int byte = length < 0 ? 8 : (std::min(length, 64) + 7) / 8; byte-- > 0;) {
@@ -84,10 +92,12 @@ std::string FieldType::TextOf(std::uint64_t number) const {
     }
     return text;
   }
+  if (members == nullptr) return text;
+  const std::vector<std::string>& names = members->names;
+  if (sql == SqlType::kEnum) return number - 1 < names.size() ? names[number - 1] : "";
   const char* separator = "";
-  for (const std::string& member : members) {
-    if ((number & 1) != 0) text.append(std::exchange(separator, ",")).append(member);
-    number >>= 1;
+  for (std::size_t i = 0; i < names.size() && number != 0; ++i, number >>= 1) {
+    if ((number & 1) != 0) text.append(std::exchange(separator, ",")).append(names[i]);
   }
   return text;
 }

@@ -1,6 +1,8 @@
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <vector>
 
@@ -40,6 +42,11 @@ enum class SqlType : std::uint8_t {
 // The type of a column or an expression. ENUM, SET and BIT are held as their numbers.
 struct FieldType {
   static constexpr int kUnspecified = -1;
+  struct Members {
+    std::vector<std::string> names = {};
+    // No value of the type has a longer text.
+    std::size_t max_text_bytes = 0;
+  };
 
   SqlType sql = SqlType::kBigInt;
   Kind kind = Kind::kInt;
@@ -49,7 +56,8 @@ struct FieldType {
   int length = kUnspecified;  // Digits, characters or bits.
   int scale = kUnspecified;   // Digits behind the point, also of seconds.
   Collation collation = {};
-  std::vector<std::string> members = {};  // Of an ENUM or a SET.
+  // The members of an ENUM or a SET, or null. Copies of the type share them.
+  std::shared_ptr<const Members> members = {};
 
   // kUnimplemented for a type that is not known.
   static Result<FieldType> Of(const tipb::FieldType& type);
@@ -68,6 +76,11 @@ struct FieldType {
   }
   // Of a hybrid's number.
   std::string TextOf(std::uint64_t number) const;
+  // Returns an upper bound of the size of TextOf(), or zero if the type is not a hybrid.
+  std::size_t max_text_bytes() const {
+    if (sql == SqlType::kBit) return sizeof(std::uint64_t);
+    return members == nullptr ? 0 : members->max_text_bytes;
+  }
 };
 
 }  // namespace rutile::cop

@@ -6,12 +6,15 @@
 
 namespace rutile::cop {
 
-FmSketch::FmSketch(std::int64_t most_hashes)
-    : most_hashes_(static_cast<std::size_t>(std::max<std::int64_t>(most_hashes, 1))) {}
+FmSketch::FmSketch(std::int64_t most_hashes, MemoryBudget& budget)
+    : most_hashes_(static_cast<std::size_t>(std::max<std::int64_t>(most_hashes, 1))),
+      memory_(budget) {}
 
 void FmSketch::Add(std::string_view value) {
   const std::uint64_t hash = util::Fingerprint64(value.data(), value.size());
-  if ((hash & mask_) != 0) return;
+  // This covers a node of the set, and the hash in the response and in its encoding.
+  constexpr std::size_t kHashBytes = 80;
+  if ((hash & mask_) != 0 || !memory_.GrowTo((hashes_.size() + 1) * kHashBytes)) return;
   hashes_.insert(hash);
   if (hashes_.size() <= most_hashes_) return;
   mask_ = mask_ << 1 | 1;
@@ -21,11 +24,6 @@ void FmSketch::Add(std::string_view value) {
 void FmSketch::ToProto(tipb::FMSketch* out) const {
   out->set_mask(mask_);
   out->mutable_hashset()->Add(hashes_.begin(), hashes_.end());
-}
-
-std::size_t FmSketch::bytes() const {
-  constexpr std::size_t kOfNode = 48;
-  return hashes_.size() * kOfNode;
 }
 
 }  // namespace rutile::cop

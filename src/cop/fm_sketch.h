@@ -5,6 +5,7 @@
 #include <set>
 #include <string_view>
 
+#include "cop/memory_budget.h"
 #include "proto/tipb.pb.h"
 
 namespace rutile::cop {
@@ -14,14 +15,15 @@ namespace rutile::cop {
 // all regions, so the hash must stay the same.
 class FmSketch {
  public:
-  explicit FmSketch(std::int64_t most_hashes);
+  FmSketch(std::int64_t most_hashes, MemoryBudget& budget);
 
+  // Leaves the value out if the budget refuses.
   void Add(std::string_view value);
   void ToProto(tipb::FMSketch* out) const;
-  std::size_t bytes() const;
 
  private:
   std::size_t most_hashes_;
+  Reservation memory_;
   std::uint64_t mask_ = 0;
   std::set<std::uint64_t> hashes_;
 };

@@ -38,7 +38,11 @@ class Function : public Expression {
 
   const Column& Evaluate(const Batch& batch, Rows rows) final {
     if (result_.size() < batch.size) result_.Resize(batch.size);
-    Compute(batch, rows, result_);
+    if (context_.CheckTime()) {
+      Compute(batch, rows, result_);
+    } else {
+      for (const std::uint32_t row : rows) result_.SetNull(row);
+    }
     return result_;
   }
 

@@ -143,7 +143,7 @@ class IndexScan final : public Scan {
 
 Result<std::unique_ptr<Scan>> Scan::OfIndex(const ColumnInfos& columns, const ColumnIds& primary,
                                             Context& context) {
-  RUTILE_ASSIGN_OR_RETURN(std::vector<FieldType> types, TypesOf(columns));
+  RUTILE_ASSIGN_OR_RETURN(std::vector<FieldType> types, TypesOf(columns, primary, context));
   IndexShape shape;
   for (const tipb::ColumnInfo& column : columns) shape.ids.push_back(column.column_id());
   int left = columns.size();

@@ -7,16 +7,21 @@
 #include <string_view>
 
 #include "base/status.h"
-#include "env/env.h"
+#include "cop/context.h"
 #include "mvcc/scanner.h"
 #include "proto/tipb.pb.h"
 
 namespace rutile::cop {
 
 inline constexpr std::size_t kBatchRows = 1024;
+// A batch has at most this many values in all its columns, so a wide plan gets short batches.
+inline constexpr std::size_t kBatchCells = std::size_t{1} << 19;
+// A batch ends when its pairs have this many bytes.
+inline constexpr std::size_t kBatchBytes = std::size_t{1} << 20;
 
 // What a request does with the pairs of its ranges. It takes them a batch at a time, and knows
-// nothing of where they are from.
+// nothing of where they are from. It reserves all memory that grows with the request or the rows
+// before it allocates it; after a refusal, EndBatch() and Finish() fail.
 class Job : public mvcc::PairTaker {
  public:
   virtual bool is_descending() const { return false; }
@@ -28,10 +33,12 @@ class Job : public mvcc::PairTaker {
 
   // The most pairs for the next batch; zero: it needs no more.
   virtual std::size_t wanted() const { return kBatchRows; }
+  // The next batch ends when its pairs have this many bytes.
+  virtual std::size_t wanted_bytes() const { return kBatchBytes; }
   virtual Status EndBatch() { return {}; }
   // The rows that its answer has so far, where the client could ask for the rest later.
   virtual std::uint64_t answered_rows() const { return 0; }
-  // The memory that it holds, its answer included.
+  // The size of those rows and of the ones that it keeps for later. It decides where a page ends.
   virtual std::size_t kept_bytes() const { return 0; }
   // The answer for all pairs that it has taken.
   virtual Result<std::string> Finish() = 0;
@@ -40,10 +47,9 @@ class Job : public mvcc::PairTaker {
 using JobPtr = std::unique_ptr<Job>;
 
 // Of the request's bytes. These look at all of it, and refuse what is not served.
-Result<JobPtr> MakeSelectJob(std::string_view request, const Clock& clock);
-Result<JobPtr> MakeAnalyzeJob(std::string_view request, std::uint64_t seed);
-Result<JobPtr> MakeChecksumJob(std::string_view request);
-
-Status ParseRequest(std::string_view bytes, google::protobuf::MessageLite* message);
+Result<JobPtr> MakeSelectJob(std::string_view request, const Resources& resources);
+Result<JobPtr> MakeAnalyzeJob(std::string_view request, std::uint64_t seed,
+                              const Resources& resources);
+Result<JobPtr> MakeChecksumJob(std::string_view request, const Resources& resources);
 
 }  // namespace rutile::cop

@@ -55,8 +55,8 @@ OperatorPtr MakePassage(std::vector<FieldType> types);
 // Gives the rows of a table away, a batch at a time.
 class Outlet {
  public:
-  explicit Outlet(const std::vector<FieldType>& types)
-      : types_(types), table_(types), part_(types) {}
+  Outlet(const std::vector<FieldType>& types, MemoryBudget& budget)
+      : types_(types), table_(types, budget), part_memory_(budget), part_(types, budget) {}
 
   // Those that `order` names, of the first columns. Requires that the last ones are gone.
   void Fill(Table table, std::vector<std::uint32_t> order);
@@ -67,6 +67,7 @@ class Outlet {
   Table table_;
   std::vector<std::uint32_t> order_;
   std::size_t given_ = 0;
+  Reservation part_memory_;
   Table part_;
   std::vector<std::uint32_t> numbers_;
   Batch batch_;

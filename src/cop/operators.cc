@@ -123,9 +123,10 @@ void Outlet::Fill(Table table, std::vector<std::uint32_t> order) {
 const Batch* Outlet::Pull(std::size_t most) {
   const std::size_t size = std::min(most, order_.size() - given_);
   if (size == 0) {
-    if (given_ > 0) Fill(Table(types_), {});
+    if (given_ > 0) Fill(Table(types_, part_memory_.budget()), {});
     return nullptr;
   }
+  if (!part_memory_.GrowTo(2 * size * (RowBytes(types_) + sizeof(std::uint32_t)))) return nullptr;
   batch_ = {.size = size, .rows = FirstRows(size, &numbers_)};
   for (std::size_t i = 0; i < part_.columns.size(); ++i) {
     Column& column = part_.columns[i];

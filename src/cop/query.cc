@@ -1,7 +1,6 @@
 #include "cop/query.h"
 
 #include <farmhash.h>
-#include <google/protobuf/io/coded_stream.h>
 
 #include <algorithm>
 #include <utility>
@@ -13,7 +12,8 @@ namespace {
 
 // A page ends early where its rows are large, or where what they are made of takes so much.
 constexpr std::size_t kPageBytes = std::size_t{16} << 20;
-constexpr int kDeepestRequest = 1000;
+// It ends earlier still when memory is tight.
+constexpr std::size_t kSmallPageBytes = std::size_t{1} << 20;
 
 // Of one row with an integer handle, as an index look-up names thousands.
 bool IsOneRow(const KeyRange& range) {
@@ -51,24 +51,15 @@ std::optional<mvcc::KeyIsLocked> FirstLockIn(const std::vector<KeyRange>& ranges
 }
 
 Result<JobPtr> MakeJob(const Request& request, const Source& source) {
-  if (request.type == Request::kSelect) return MakeSelectJob(*request.data, source.clock);
-  if (request.type == Request::kChecksum) return MakeChecksumJob(*request.data);
+  if (request.type == Request::kSelect) return MakeSelectJob(*request.data, source.resources);
+  if (request.type == Request::kChecksum) return MakeChecksumJob(*request.data, source.resources);
   const std::string& first = request.ranges.front().lower;
   return MakeAnalyzeJob(*request.data,
-                        source.view.at.value() ^ util::Fingerprint64(first.data(), first.size()));
+                        source.view.at.value() ^ util::Fingerprint64(first.data(), first.size()),
+                        source.resources);
 }
 
 }  // namespace
-
-Status ParseRequest(std::string_view bytes, google::protobuf::MessageLite* message) {
-  google::protobuf::io::CodedInputStream in(reinterpret_cast<const std::uint8_t*>(bytes.data()),
-                                            static_cast<int>(bytes.size()));
-  in.SetRecursionLimit(kDeepestRequest);
-  if (message->ParseFromCodedStream(&in) && in.ConsumedEntireMessage()) return {};
-  return Status(Code::kInvalidArgument, "the request is no " + message->GetTypeName() +
-                                            ", or its expressions are nested more than " +
-                                            std::to_string(kDeepestRequest) + " deep");
-}
 
 Status Query::CheckType(std::int64_t type) {
   if (type >= Request::kSelect && type <= Request::kChecksum) return {};
@@ -90,22 +81,25 @@ Query::Query(const Request& request, JobPtr job, const Source& source)
       page_rows_(request.page_rows),
       span_{.lower = request.ranges.front().lower, .upper = request.ranges.back().upper},
       lock_in_memory_(FirstLockIn(request.ranges, source.locks)),
-      reader_(source.snapshot, ReadingOf(request, *job_, source)) {}
+      reader_(source.snapshot, ReadingOf(request, *job_, source)),
+      reader_memory_(source.resources.memory) {}
 
 bool Query::IsPageFull() const {
   const std::uint64_t rows = job_->answered_rows();
-  return page_rows_ > 0 && rows > 0 && (rows >= page_rows_ || job_->kept_bytes() >= kPageBytes);
+  if (page_rows_ == 0 || rows == 0) return false;
+  const MemoryBudget& budget = reader_memory_.budget();
+  const std::size_t page_bytes =
+      budget.IsTight() ? kSmallPageBytes : std::min(kPageBytes, budget.max_bytes() / 8);
+  return rows >= page_rows_ || job_->kept_bytes() >= page_bytes;
 }
 
 Result<Query::Progress> Query::Step() {
   if (lock_in_memory_) return Progress{.is_done = true};
-  RUTILE_RETURN_IF_ERROR(reader_.Read(job_->wanted(), *job_));
+  RUTILE_RETURN_IF_ERROR(reader_.Read(job_->wanted(), *job_, job_->wanted_bytes()));
+  if (!reader_memory_.GrowTo(reader_.largest_pair_bytes())) return reader_memory_.budget().status();
   RUTILE_RETURN_IF_ERROR(job_->EndBatch());
-  const std::size_t before =
-      std::exchange(most_kept_bytes_, std::max(most_kept_bytes_, job_->kept_bytes()));
   return Progress{.is_done = reader_.is_over() || job_->wanted() == 0 || IsPageFull(),
-                  .read_bytes = reader_.part_bytes(),
-                  .grown_bytes = most_kept_bytes_ - before};
+                  .read_bytes = reader_.part_bytes()};
 }
 
 Result<Answer> Query::Finish() {

@@ -41,17 +41,19 @@ struct Source {
   const mvcc::View& view;
   const mvcc::LockMap& locks;  // Those in memory that the reader must heed.
   engine::Bounds within;
-  const Clock& clock;  // For EXPLAIN ANALYZE.
+  Resources resources;
 };
 
 // A request from its bytes to its answer, in steps of about a millisecond;
 // docs/design/coprocessor.md. It changes nothing and starts nothing. One thread at a time.
+//
+// It reserves its memory in the source's budget, and fails when that refuses. The caller reserves
+// memory for the request's ranges, and for the answer once the query is destroyed.
 class Query {
  public:
   struct Progress {
     bool is_done = false;
     std::size_t read_bytes = 0;
-    std::size_t grown_bytes = 0;  // By so much it holds more than ever before.
   };
 
   static Status CheckType(std::int64_t type);
@@ -72,7 +74,8 @@ class Query {
   const KeyRange span_;  // From the first range to the last.
   std::optional<mvcc::KeyIsLocked> lock_in_memory_;
   mvcc::RangesReader reader_;
-  std::size_t most_kept_bytes_ = 0;
+  // Covers the storage blocks that the reader pins between steps.
+  Reservation reader_memory_;
 };
 
 }  // namespace rutile::cop

@@ -11,6 +11,8 @@ static_assert(std::endian::native == std::endian::little, "as rows and chunks ar
 
 constexpr char kSecondFormat = '\x80';
 constexpr std::size_t kRowHeaderBytes = 6;
+// A table of TiDB has at most 4,096 columns.
+constexpr std::size_t kMaxRowDatums = 8192;
 
 template <class Number>
 Number LoadNumber(const char* bytes) {
@@ -70,7 +72,7 @@ bool Row::OpenDatums(std::string_view bytes) {
     const std::optional<std::string_view> id_datum = TakeDatum(&bytes);
     const std::optional<std::int64_t> id = id_datum ? IntOfDatum(*id_datum) : std::nullopt;
     const std::optional<std::string_view> value = TakeDatum(&bytes);
-    if (!id || !value) return false;
+    if (!id || !value || datums_.size() == kMaxRowDatums) return false;
     datums_.emplace_back(*id, *value);
   }
   return true;

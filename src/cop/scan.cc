@@ -8,17 +8,21 @@
 namespace rutile::cop {
 
 Scan::Scan(std::vector<FieldType> types, Context& context)
-    : types_(std::move(types)), context_(context) {
+    : types_(std::move(types)), context_(context), cells_(context.memory()) {
   for (const FieldType& type : types_) columns_.emplace_back(type.kind);
   for (const Column& column : columns_) batch_.columns.push_back(&column);
 }
 
-Result<std::vector<FieldType>> Scan::TypesOf(const ColumnInfos& columns) {
+Result<std::vector<FieldType>> Scan::TypesOf(const ColumnInfos& columns, const ColumnIds& primary,
+                                             Context& context) {
   constexpr int kMostColumns = 8192;  // Twice of what a table of TiDB's can have.
-  if (columns.size() > kMostColumns) {
+  if (std::max(columns.size(), primary.size()) > kMostColumns) {
     return Status(Code::kInvalidArgument,
                   "a scan of more than " + std::to_string(kMostColumns) + " columns");
   }
+  constexpr std::size_t kColumnBytes = 512;
+  if (!context.Reserve(static_cast<std::size_t>(columns.size()) * kColumnBytes))
+    return context.status();
   std::vector<FieldType> types;
   for (const tipb::ColumnInfo& column : columns) {
     RUTILE_ASSIGN_OR_RETURN(FieldType type, FieldType::Of(column));
@@ -33,8 +37,11 @@ Result<std::vector<FieldType>> Scan::TypesOf(const ColumnInfos& columns) {
 }
 
 void Scan::Add(std::string_view key, std::string_view value, mvcc::Timestamp commit) {
+  if (context_.has_failed()) return;
   if (rows_ == room_) {
-    room_ = std::max<std::size_t>(2 * room_, 8);
+    const std::size_t room = std::max<std::size_t>(2 * room_, 8);
+    if (!cells_.GrowTo(room * (RowBytes(types_) + 2 * sizeof(std::uint32_t)))) return;
+    room_ = room;
     for (Column& column : columns_) column.Resize(room_);
   }
   if (Decode(key, value, commit)) {

@@ -50,6 +50,8 @@ class Scan {
   const std::vector<FieldType>& types() const { return types_; }
   virtual bool needs_values() const { return true; }
   virtual bool needs_commit_ts() const = 0;
+  // Returns the bytes of the default values that each row may get.
+  virtual std::size_t default_bytes() const { return 0; }
 
   // Adds a row. What cannot be read aborts the request.
   void Add(std::string_view key, std::string_view value, mvcc::Timestamp commit);
@@ -58,7 +60,9 @@ class Scan {
 
  protected:
   Scan(std::vector<FieldType> types, Context& context);
-  static Result<std::vector<FieldType>> TypesOf(const ColumnInfos& columns);
+  // Also reserves the memory that a scan needs for these columns before it has rows.
+  static Result<std::vector<FieldType>> TypesOf(const ColumnInfos& columns,
+                                                const ColumnIds& primary, Context& context);
 
   // Of the row that is being added.
   Cell cell(std::size_t column) {
@@ -72,6 +76,7 @@ class Scan {
 
   const std::vector<FieldType> types_;
   Context& context_;
+  Reservation cells_;
   std::vector<Column> columns_;
   std::size_t rows_ = 0;
   std::size_t room_ = 0;  // Rows of each column.

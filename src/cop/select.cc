@@ -6,6 +6,7 @@
 #include "cop/answer_writer.h"
 #include "cop/job.h"
 #include "cop/operator.h"
+#include "cop/request_parser.h"
 #include "cop/scan.h"
 
 namespace rutile::cop {
@@ -13,8 +14,11 @@ namespace {
 
 // A query that wants few rows is not made to read many.
 constexpr std::size_t kFirstBatchRows = 128;
-// Values in all columns of a batch: a wide plan gets short batches.
-constexpr std::size_t kBatchCells = std::size_t{1} << 19;
+// A plan that is very wide, or copies strings many times, gets batches that take about this much,
+// or a sixteenth of its budget.
+constexpr std::size_t kBatchMemoryBytes = std::size_t{32} << 20;
+// What an operator keeps for each column that it is given, and the answer for each that it has.
+constexpr std::size_t kOperatorColumnBytes = 384;
 constexpr int kMostExecutors = 64;
 
 Result<Session> SessionOf(const tipb::DAGRequest& plan) {
@@ -68,7 +72,12 @@ void ToProto(const SqlError& error, tipb::Error* out) {
 
 class SelectJob final : public Job {
  public:
-  SelectJob(Session session, const Clock& clock) : context_(std::move(session)), clock_(clock) {}
+  SelectJob(Session session, const Resources& resources, Reservation plan_strings)
+      : context_(std::move(session), resources),
+        clock_(resources.clock),
+        plan_strings_(std::move(plan_strings)),
+        cell_memory_(resources.memory),
+        answer_memory_(resources.memory) {}
 
   Status Build(const tipb::DAGRequest& plan);
 
@@ -77,6 +86,7 @@ class SelectJob final : public Job {
   bool needs_commit_ts() const override { return scan_->needs_commit_ts(); }
   bool has_int_handles() const override { return has_int_handles_; }
   std::size_t wanted() const override;
+  std::size_t wanted_bytes() const override { return batch_bytes_; }
   void Take(std::string_view key, std::string_view value, mvcc::Timestamp commit) override {
     if (!began_) began_ = clock_.Now();
     scan_->Add(key, value, commit);
@@ -95,6 +105,9 @@ class SelectJob final : public Job {
   };
 
   Status BuildOutput(const tipb::DAGRequest& plan, const std::vector<FieldType>& types);
+  // Sets the size of batches for a plan with so many columns in its scan and its operators.
+  void SizeBatches(std::size_t columns, const RowCost& cost);
+  void AddToAnswer(const Batch& batch);
   // Hands a batch that executor `from` has given to the one above.
   void Pass(std::size_t from, const Batch& batch);
   void PassAllOf(std::size_t executor);
@@ -103,12 +116,18 @@ class SelectJob final : public Job {
 
   Context context_;
   const Clock& clock_;
+  const Reservation plan_strings_;
+  // Covers the columns of all expressions, which take cell_bytes_ for each row of a batch.
+  Reservation cell_memory_;
+  std::size_t cell_bytes_ = 0;
+  Reservation answer_memory_;
   std::unique_ptr<Scan> scan_;
   std::vector<OperatorPtr> operators_;  // Executor i is operators_[i - 1].
   bool is_descending_ = false;
   bool has_int_handles_ = false;
   std::size_t batch_rows_ = kFirstBatchRows;
   std::size_t most_batch_rows_ = kBatchRows;
+  std::size_t batch_bytes_ = kBatchBytes;
 
   std::vector<OutputColumn> output_;
   tipb::SelectResponse response_;
@@ -131,15 +150,26 @@ Status SelectJob::Build(const tipb::DAGRequest& plan) {
   builder.SetInput(scan_->types());
   std::size_t columns = 1 + scan_->types().size();
   for (int i = 1; i < plan.executors_size(); ++i) {
+    if (!context_.Reserve(builder.input().size() * kOperatorColumnBytes)) return context_.status();
     RUTILE_ASSIGN_OR_RETURN(operators_.emplace_back(), MakeOperator(plan.executors(i), builder));
     builder.SetInput(operators_.back()->types());
     columns += builder.input().size();
   }
-  most_batch_rows_ =
-      std::clamp<std::size_t>(kBatchCells / (columns + builder.columns()), 1, kBatchRows);
+  if (!context_.Reserve(builder.input().size() * kOperatorColumnBytes)) return context_.status();
+  SizeBatches(columns, builder.row_cost());
   summaries_.resize(operators_.size() + 1);
   wants_summaries_ = plan.collect_execution_summaries();
   return BuildOutput(plan, builder.input());
+}
+
+void SelectJob::SizeBatches(std::size_t columns, const RowCost& cost) {
+  const std::size_t memory = std::min(kBatchMemoryBytes, context_.memory().max_bytes() / 16);
+  const std::size_t row_bytes = 1 + cost.cell_bytes + cost.plan_string_bytes +
+                                RowBytes(scan_->types()) + scan_->default_bytes();
+  most_batch_rows_ = std::clamp<std::size_t>(
+      std::min(kBatchCells / (columns + cost.columns), memory / row_bytes), 1, kBatchRows);
+  batch_bytes_ = std::clamp<std::size_t>(memory / (1 + cost.strings), 1, kBatchBytes);
+  cell_bytes_ = cost.cell_bytes;
 }
 
 Status SelectJob::BuildOutput(const tipb::DAGRequest& plan, const std::vector<FieldType>& types) {
@@ -166,6 +196,7 @@ std::size_t SelectJob::wanted() const {
 }
 
 Status SelectJob::EndBatch() {
+  context_.BeginStep();
   const Batch& batch = scan_->TakeBatch();
   if (batch.size > 0) Pass(0, batch);
   began_.reset();
@@ -181,7 +212,7 @@ void SelectJob::Charge(std::size_t executor) {
 }
 
 void SelectJob::Pass(std::size_t from, const Batch& batch) {
-  if (context_.has_failed()) return;
+  if (context_.has_failed() || !cell_memory_.GrowTo(batch.size * cell_bytes_)) return;
   summaries_[from].rows += batch.rows.size();
   ++summaries_[from].batches;
   Charge(from);
@@ -189,12 +220,23 @@ void SelectJob::Pass(std::size_t from, const Batch& batch) {
     operators_[from]->Push(batch);
     return PassAllOf(from + 1);
   }
+  AddToAnswer(batch);
+}
+
+// Each chunk counts twice, since Finish() copies it into the encoded response.
+void SelectJob::AddToAnswer(const Batch& batch) {
+  constexpr std::size_t kChunkBytes = 128;
+  const std::size_t max_bytes = MaxEncodedBytes(batch, output_);
+  if (!answer_memory_.Grow(2 * max_bytes + kChunkBytes)) return;
   std::string* data = response_.add_chunks()->mutable_rows_data();
+  data->reserve(max_bytes);
   if (response_.encode_type() == tipb::TypeChunk) {
     PutChunk(batch, output_, data);
   } else {
     PutDatumRows(batch, output_, context_.session().zone, data);
   }
+  if (data->size() < max_bytes / 2) data->shrink_to_fit();
+  answer_memory_.Shrink(2 * max_bytes - std::min(data->capacity(), max_bytes) - data->size());
   answer_bytes_ += data->size();
 }
 
@@ -213,7 +255,9 @@ std::size_t SelectJob::kept_bytes() const {
 
 Result<std::string> SelectJob::Finish() {
   began_ = clock_.Now();
-  for (std::size_t executor = 1; executor <= operators_.size(); ++executor) {
+  context_.BeginStep();
+  for (std::size_t executor = 1; executor <= operators_.size() && !context_.has_failed();
+       ++executor) {
     operators_[executor - 1]->End();
     PassAllOf(executor);
   }
@@ -235,12 +279,12 @@ Result<std::string> SelectJob::Finish() {
 
 }  // namespace
 
-Result<JobPtr> MakeSelectJob(std::string_view request, const Clock& clock) {
+Result<JobPtr> MakeSelectJob(std::string_view request, const Resources& resources) {
   google::protobuf::Arena arena;
   auto* plan = google::protobuf::Arena::CreateMessage<tipb::DAGRequest>(&arena);
-  RUTILE_RETURN_IF_ERROR(ParseRequest(request, plan));
+  RUTILE_ASSIGN_OR_RETURN(ParsedMemory memory, ParseRequest(request, resources.memory, plan));
   RUTILE_ASSIGN_OR_RETURN(Session session, SessionOf(*plan));
-  auto job = std::make_unique<SelectJob>(std::move(session), clock);
+  auto job = std::make_unique<SelectJob>(std::move(session), resources, std::move(memory.strings));
   RUTILE_RETURN_IF_ERROR(job->Build(*plan));
   return JobPtr(std::move(job));
 }

@@ -200,8 +200,7 @@ TEST(Operators, GiveGroupsAwayBeforeTheyTakeTooMuch) {
   tipb::DAGRequest plan = ScanOfRows(1);
   *AddStep(&plan, tipb::TypeAggregation)->mutable_aggregation()->add_group_by() =
       ColumnAt(2, SqlType::kVarString);
-  const StillClock clock;
-  const JobPtr job = MakeSelectJob(plan.SerializeAsString(), clock).value();
+  const JobPtr job = MakeSelectJob(plan.SerializeAsString(), AmpleResources()).value();
   for (int i = 0; i < 400; ++i) {
     job->Take(RowKey(i), RowOf(0, std::to_string(i) + std::string(60'000, '.')),
               mvcc::Timestamp(1));
@@ -216,7 +215,7 @@ TEST(Plans, AreRefusedBeforeARowIsRead) {
   EXPECT_THAT(Select(plan, {}), HasSubstr("TypeJoin (7) is not supported"));
   EXPECT_THAT(Select(ScanOfRows(4), {}), HasSubstr("more than the 3 columns"));
   EXPECT_THAT(Select(tipb::DAGRequest(), {}), HasSubstr("list of 1 to"));
-  EXPECT_THAT(ShowAnswer(Feed(MakeSelectJob("\xff", StillClock()), {})),
+  EXPECT_THAT(ShowAnswer(Feed(MakeSelectJob("\xff", AmpleResources()), {})),
               HasSubstr("no tipb.DAGRequest"));
 }
 

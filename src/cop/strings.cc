@@ -1,6 +1,8 @@
 // LIKE, and the functions with which ADMIN CHECK TABLE takes the fingerprint of a row.
 #include <zlib.h>
 
+#include <algorithm>
+#include <functional>
 #include <string>
 
 #include "cop/signatures.h"
@@ -25,14 +27,15 @@ class Like final : public Function {
     const Column& text = arguments()[0]->Evaluate(batch, rows);
     const Column& pattern = arguments()[1]->Evaluate(batch, rows);
     const Column& escape = arguments()[2]->Evaluate(batch, rows);
+    const std::function<bool()> may_continue = [this] { return context().CheckTime(); };
     for (const std::uint32_t row : rows) {
       if (text.is_null(row) || pattern.is_null(row) || escape.is_null(row)) {
         result.SetNull(row);
         continue;
       }
-      result.Set(
-          row, Truth(type().collation.Matches(text.values<Text>()[row], pattern.values<Text>()[row],
-                                              static_cast<char>(escape.values<Int>()[row]))));
+      result.Set(row, Truth(type().collation.Matches(
+                          text.values<Text>()[row], pattern.values<Text>()[row],
+                          static_cast<char>(escape.values<Int>()[row]), may_continue)));
     }
   }
 };
@@ -53,24 +56,37 @@ class Join final : public Function {
     for (std::size_t place = 1; place < arguments().size(); ++place) {
       parts.push_back(&arguments()[place]->Evaluate(batch, rows));
     }
-    std::string joined;
     for (const std::uint32_t row : rows) {
-      result.SetNull(row);
-      if (separator.is_null(row) || context().has_failed()) continue;
-      joined.clear();
+      result.Set(row, separator.is_null(row) ? std::nullopt
+                                             : JoinRow(separator.values<Text>()[row], parts, row));
+    }
+  }
+
+  std::optional<Text> JoinRow(Text separator, const std::vector<const Column*>& parts,
+                              std::uint32_t row) const {
+    const auto for_each_piece = [&](const auto& visit) {
       Text between;
       for (const Column* part : parts) {
-        if (part->is_null(row) || joined.size() > Context::kMostTextBytes) continue;
-        joined.append(std::exchange(between, separator.values<Text>()[row]));
-        joined.append(part->values<Text>()[row]);
+        if (part->is_null(row)) continue;
+        visit(std::exchange(between, separator));
+        visit(part->values<Text>()[row]);
       }
-      result.Set(row, context().Keep(joined));
-    }
+    };
+    std::size_t size = 0;
+    for_each_piece([&](Text piece) { size += piece.size(); });
+    const std::span<char> joined = context().texts().Allocate(size);
+    if (joined.size() < size) return std::nullopt;
+    char* end = joined.data();
+    for_each_piece([&](Text piece) { end = std::copy(piece.begin(), piece.end(), end); });
+    return Text(joined.data(), size);
   }
 };
 
 std::optional<Text> Md5Of(const Function& call, const Text& text) {
-  return call.context().Keep(crypto::Md5(text));
+  const Result<std::string> digest = crypto::Md5(text);
+  if (digest.ok()) return call.context().Keep(digest.value());
+  call.context().Abort(digest.status());
+  return std::nullopt;
 }
 
 std::optional<Int> Crc32Of(const Function& /*call*/, const Text& text) {

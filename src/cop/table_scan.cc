@@ -31,6 +31,11 @@ class TableScan final : public Scan {
   bool needs_commit_ts() const override {
     return std::ranges::count(sources_, ColumnSource::From::kCommitTs, &ColumnSource::from) > 0;
   }
+  std::size_t default_bytes() const override {
+    std::size_t bytes = 0;
+    for (const ColumnSource& source : sources_) bytes += source.fallback.size();
+    return bytes;
+  }
 
  private:
   bool Decode(std::string_view key, std::string_view value, mvcc::Timestamp commit) override {
@@ -68,7 +73,7 @@ class TableScan final : public Scan {
 
 Result<std::unique_ptr<Scan>> Scan::OfTable(const ColumnInfos& columns, const ColumnIds& primary,
                                             Context& context) {
-  RUTILE_ASSIGN_OR_RETURN(std::vector<FieldType> types, TypesOf(columns));
+  RUTILE_ASSIGN_OR_RETURN(std::vector<FieldType> types, TypesOf(columns, primary, context));
   std::vector<ColumnSource> sources;
   for (const tipb::ColumnInfo& column : columns) {
     ColumnSource source{.id = column.column_id(), .fallback = column.default_val()};

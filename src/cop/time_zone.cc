@@ -8,10 +8,10 @@
 namespace rutile::cop {
 namespace {
 
-// The library would take a path to any file.
+// The library would take a path to any file, and it caches each spelling of a path for good.
 bool IsZoneName(const std::string& name) {
   constexpr std::size_t kLongest = 64;
-  return name.size() <= kLongest && name.front() != '/' &&
+  return name.size() <= kLongest && name.front() != '/' && name.find("//") == std::string::npos &&
          std::ranges::all_of(name, [](unsigned char c) {
            return std::isalnum(c) != 0 || c == '/' || c == '_' || c == '+' || c == '-';
          });

@@ -16,13 +16,15 @@ struct SortKey {
 // From then on it takes only rows that come before the last one kept.
 class TopN final : public Operator {
  public:
-  TopN(const std::vector<FieldType>& types, std::vector<SortKey> keys, std::uint64_t limit)
+  TopN(const std::vector<FieldType>& types, std::vector<SortKey> keys, std::uint64_t limit,
+       Context& context)
       : Operator(types),
         keys_(std::move(keys)),
         limit_(limit),
+        context_(context),
         kept_types_(WithKeys(types)),
-        kept_(kept_types_),
-        outlet_(this->types()) {}
+        kept_(kept_types_, context.memory()),
+        outlet_(this->types(), context.memory()) {}
 
   void Push(const Batch& batch) override {
     std::vector<const Column*> columns = batch.columns;
@@ -31,7 +33,9 @@ class TopN final : public Operator {
     }
     const auto column_of = [&](std::size_t place) -> const Column& { return *columns[place]; };
     for (const std::uint32_t row : batch.rows) {
+      if (!context_.CheckTimeAfter(last_bytes_)) return;
       if (last_ && !ComesBefore(column_of, row, *last_)) continue;
+      if (!kept_.ReserveRow()) return;
       for (std::size_t i = 0; i < columns.size(); ++i) {
         kept_.columns[i].Append(*columns[i], row, &kept_.texts);
       }
@@ -81,7 +85,10 @@ class TopN final : public Operator {
 
   void DropRest() {
     const std::vector<std::uint32_t> order = FirstInOrder();
-    Table best(kept_types_);
+    Table best(kept_types_, context_.memory());
+    for (std::size_t i = 0; i < order.size(); ++i) {
+      if (!best.ReserveRow()) return;
+    }
     for (std::size_t i = 0; i < best.columns.size(); ++i) {
       for (const std::uint32_t row : order) {
         best.columns[i].Append(kept_.columns[i], row, &best.texts);
@@ -89,15 +96,21 @@ class TopN final : public Operator {
     }
     kept_ = std::move(best);
     rows_ = order.size();
-    if (rows_ > 0) last_ = rows_ - 1;
+    if (rows_ == 0) return;
+    const auto last = static_cast<std::uint32_t>(rows_ - 1);
+    last_ = last;
+    last_bytes_ = 0;
+    for (const Column& column : kept_.columns) last_bytes_ += 1 + LongestString(column, {&last, 1});
   }
 
   const std::vector<SortKey> keys_;
   const std::uint64_t limit_;
+  Context& context_;
   const std::vector<FieldType> kept_types_;  // Those of the rows, then those of the keys.
   Table kept_;
   std::size_t rows_ = 0;
   std::optional<std::size_t> last_;  // Of the best `limit_` rows so far.
+  std::size_t last_bytes_ = 0;       // A comparison with that row may read this much.
   Outlet outlet_;
 };
 
@@ -118,7 +131,8 @@ Result<OperatorPtr> MakeTopN(const tipb::TopN& plan, ExpressionBuilder& builder)
   // TiDB cannot be told to keep such a TopN to itself. But it sorts what all regions send once
   // more, so all rows are a right answer.
   if (!has_order) return MakePassage(builder.input());
-  return OperatorPtr(std::make_unique<TopN>(builder.input(), std::move(keys), plan.limit()));
+  return OperatorPtr(
+      std::make_unique<TopN>(builder.input(), std::move(keys), plan.limit(), builder.context()));
 }
 
 }  // namespace rutile::cop

@@ -1,6 +1,7 @@
 #include "crypto/digest.h"
 
 #include <openssl/crypto.h>
+#include <openssl/err.h>
 #include <openssl/evp.h>
 #include <openssl/md5.h>
 #include <openssl/rand.h>
@@ -16,9 +17,17 @@ std::string Sha256(std::string_view bytes) {
   return ToHex(digest);
 }
 
-std::string Md5(std::string_view bytes) {
+Result<std::string> Md5(std::string_view bytes) {
   std::string digest(MD5_DIGEST_LENGTH, '\0');
-  ::EVP_Digest(bytes.data(), bytes.size(), Writable(digest.data()), nullptr, ::EVP_md5(), nullptr);
+  if (::EVP_Digest(bytes.data(), bytes.size(), Writable(digest.data()), nullptr, ::EVP_md5(),
+                   nullptr) != 1) {
+    // A later TLS call on this thread would take the queued error for its own.
+    ::ERR_clear_error();
+    return Status(
+        Code::kUnimplemented,
+        "OpenSSL on this node cannot compute MD5; enable MD5 in its configuration, or add "
+        "md5 to TiDB's mysql.expr_pushdown_blacklist");
+  }
   return ToHex(digest);
 }
 

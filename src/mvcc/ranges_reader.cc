@@ -1,16 +1,12 @@
 #include "mvcc/ranges_reader.h"
 
+#include <algorithm>
 #include <utility>
 #include <variant>
 
 #include "mvcc/backward_scanner.h"
 
 namespace rutile::mvcc {
-namespace {
-
-constexpr std::size_t kPartBytes = std::size_t{1} << 20;
-
-}  // namespace
 
 RangesReader::RangesReader(const engine::Snapshot& snapshot, Options options)
     : snapshot_(snapshot), options_(std::move(options)), points_(snapshot) {}
@@ -20,9 +16,9 @@ const RangesReader::Range& RangesReader::range() const {
   return options_.ranges[options_.is_descending ? last - finished_ranges_ : finished_ranges_];
 }
 
-Status RangesReader::Read(std::size_t most, PairTaker& taker) {
+Status RangesReader::Read(std::size_t most, PairTaker& taker, std::size_t max_bytes) {
   part_bytes_ = 0;
-  while (most > 0 && !is_over() && part_bytes_ < kPartBytes) {
+  while (most > 0 && !is_over() && part_bytes_ < max_bytes) {
     RUTILE_ASSIGN_OR_RETURN(const std::size_t used,
                             range().is_point ? ReadPoint(taker) : Scan(most, taker));
     most -= used;
@@ -33,6 +29,7 @@ Status RangesReader::Read(std::size_t most, PairTaker& taker) {
 void RangesReader::Show(const std::string& key, const std::string& value, Timestamp commit,
                         PairTaker& taker) {
   part_bytes_ += key.size() + value.size();
+  largest_pair_bytes_ = std::max(largest_pair_bytes_, key.size() + value.size());
   last_key_ = key;
   taker.Take(key, value, commit);
 }

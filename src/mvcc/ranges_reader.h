@@ -33,11 +33,14 @@ class RangesReader {
 
   RangesReader(const engine::Snapshot& snapshot, Options options);
 
-  // Shows up to `most` further pairs. Work and bytes are bounded too, so there may be none though
-  // more are to come. After an error it must not be called again.
-  Status Read(std::size_t most, PairTaker& taker);
+  // Shows up to `most` further pairs, and stops after the long value that reaches `max_bytes`. Work
+  // is bounded too, so there may be none though more are to come. After an error it must not be
+  // called again.
+  Status Read(std::size_t most, PairTaker& taker, std::size_t max_bytes = std::size_t{1} << 20);
   // Of the pairs that the last Read() has shown.
   std::size_t part_bytes() const { return part_bytes_; }
+  // Returns the size of the largest pair so far. Pairs with short values may not count.
+  std::size_t largest_pair_bytes() const { return largest_pair_bytes_; }
   // Of the last pair that was shown at all.
   const std::string& last_key() const { return last_key_; }
   // All is read, or a lock is in the way.
@@ -55,6 +58,7 @@ class RangesReader {
   const Options options_;
   std::size_t finished_ranges_ = 0;
   std::size_t part_bytes_ = 0;
+  std::size_t largest_pair_bytes_ = 0;
   std::string last_key_;
   Reader points_;
   std::unique_ptr<Scanner> scanner_;  // Of the range that is being read.

@@ -52,8 +52,9 @@ class CoprocessorCalls : public kv::testing::TxnStores {
   Pending Begin(std::size_t i, const coprocessor::Request& request) {
     auto pending = std::make_shared<std::optional<coprocessor::Response>>();
     auto response = std::make_shared<coprocessor::Response>();
-    AnswerCoprocessor({.txn = *kv_[i], .served = served_, .clock = store(i).clock()}, request,
-                      response.get(), [pending, response] { *pending = *response; });
+    AnswerCoprocessor(
+        {.txn = *kv_[i], .served = served_, .clock = store(i).clock(), .memory = memory_}, request,
+        response.get(), [pending, response] { *pending = *response; });
     return pending;
   }
   coprocessor::Response Ask(const coprocessor::Request& request) {
@@ -65,6 +66,7 @@ class CoprocessorCalls : public kv::testing::TxnStores {
   }
 
   const Served served_ = {};
+  const std::shared_ptr<MemoryQuota> memory_ = std::make_shared<MemoryQuota>(std::size_t{1} << 30);
 };
 
 TEST_F(CoprocessorCalls, ALockIsInTheWayUnlessTheReaderKnowsBetter) {
@@ -143,6 +145,48 @@ TEST_F(CoprocessorCalls, EachFurtherRegionHasItsOwnAnswer) {
   EXPECT_EQ(plans::ShowAnswer(response.batch_responses(0).data()), "2 ");
   EXPECT_EQ(response.batch_responses(1).task_id(), 4711U);
   EXPECT_TRUE(response.batch_responses(1).region_error().has_region_not_found());
+}
+
+TEST_F(CoprocessorCalls, FinishedTasksCountUntilTheResponseIsComplete) {
+  Write(Keys(100), plans::RowOf(1, std::string(1000, 'x')));
+  memory_->set_limit_bytes(std::size_t{16} << 20);
+  coprocessor::Request request = RequestOf(plans::ScanOfRows());
+  const store::RegionEpoch epoch = store(leader_).Gate(kRegion)->region->epoch;
+  for (int i = 0; i < 30; ++i) {
+    coprocessor::StoreBatchTask* task = request.add_tasks();
+    task->set_region_id(kRegion.value());
+    task->mutable_region_epoch()->set_version(epoch.version);
+    task->mutable_region_epoch()->set_conf_ver(epoch.conf_version);
+    SetRange(task->add_ranges(), 0, 100);
+  }
+  const coprocessor::Response response = Ask(request);
+  ASSERT_GT(response.data().size(), 100'000U) << "the batched tasks leave room for the first";
+  int answered = 0;
+  for (const coprocessor::StoreBatchTaskResponse& task : response.batch_responses()) {
+    EXPECT_TRUE(task.data() == response.data() || task.region_error().has_server_is_busy());
+    answered += task.has_region_error() ? 0 : 1;
+  }
+  EXPECT_GT(answered, 0);
+  EXPECT_LE(answered, 10) << "they share 2 MiB, and each answer counts twice";
+  EXPECT_EQ(memory_->used_bytes(), 0U);
+}
+
+TEST_F(CoprocessorCalls, AQueryIsRetriedOnlyIfItWouldFitAlone) {
+  Write(Keys(300), plans::RowOf(1, std::string(10'000, 'x')));
+  coprocessor::Request request = RequestOf(plans::ScanOfRows());
+  memory_->set_limit_bytes(std::size_t{16} << 20);
+  {
+    const QuotaCharge others = QuotaCharge::Force(*memory_, std::size_t{12} << 20);
+    EXPECT_TRUE(Ask(request).region_error().has_server_is_busy());
+  }
+  EXPECT_GT(Ask(request).data().size(), 3'000'000U);
+  memory_->set_limit_bytes(std::size_t{4} << 20);
+  EXPECT_THAT(Ask(request).other_error(), HasSubstr("query-memory-bytes"));
+  request.set_paging_size(50'000);
+  const coprocessor::Response page = Ask(request);
+  EXPECT_TRUE(page.has_range()) << "a page ends before the memory does";
+  EXPECT_GT(page.data().size(), 100'000U);
+  EXPECT_EQ(memory_->used_bytes(), 0U);
 }
 
 TEST_F(CoprocessorCalls, NoPartOfARangeIsLeftOutWithoutAWord) {

@@ -25,6 +25,13 @@ class StillClock final : public Clock {
   std::uint64_t WallMillis() const override { return 0; }
 };
 
+// Returns resources that no test runs out of.
+inline Resources AmpleResources() {
+  static MemoryBudget memory(SIZE_MAX / 2);
+  static const StillClock clock;
+  return {.memory = memory, .clock = clock};
+}
+
 inline tipb::FieldType TypeOf(SqlType sql, int length = -1, int scale = -1) {
   tipb::FieldType type;
   type.set_tp(static_cast<int>(sql));
@@ -133,7 +140,10 @@ inline Result<std::string> Feed(Result<JobPtr> made, const Pairs& pairs) {
   RUTILE_RETURN_IF_ERROR(made.status());
   Job& job = *made.value();
   for (std::size_t next = 0; next < pairs.size() && job.wanted() > 0;) {
-    for (std::size_t left = job.wanted(); left > 0 && next < pairs.size(); --left, ++next) {
+    std::size_t bytes = 0;
+    for (std::size_t left = job.wanted();
+         left > 0 && bytes < job.wanted_bytes() && next < pairs.size(); --left, ++next) {
+      bytes += pairs[next].first.size() + pairs[next].second.size();
       job.Take(pairs[next].first, pairs[next].second, mvcc::Timestamp(100 + next));
     }
     RUTILE_RETURN_IF_ERROR(job.EndBatch());
@@ -179,8 +189,7 @@ inline std::string ShowAnswer(const Result<std::string>& answer) {
 }
 
 inline Result<std::string> AnswerTo(const tipb::DAGRequest& plan, const Pairs& pairs) {
-  static const StillClock clock;
-  return Feed(MakeSelectJob(plan.SerializeAsString(), clock), pairs);
+  return Feed(MakeSelectJob(plan.SerializeAsString(), AmpleResources()), pairs);
 }
 
 inline std::string Select(const tipb::DAGRequest& plan, const Pairs& pairs) {

@@ -1,5 +1,6 @@
 #include "env/posix/memory_limit.h"
 
+#include <sys/resource.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -21,7 +22,12 @@ std::uint64_t MemoryLimit() {
   const std::uint64_t machine = static_cast<std::uint64_t>(::sysconf(_SC_PHYS_PAGES)) *
                                 static_cast<std::uint64_t>(::sysconf(_SC_PAGE_SIZE));
   const std::uint64_t limit = LimitOfGroups(OwnGroups(), kGroupsRoot);
-  return limit == 0 ? machine : std::min(machine, limit);
+  std::uint64_t memory = limit == 0 ? machine : std::min(machine, limit);
+  for (const auto resource : {RLIMIT_DATA, RLIMIT_AS}) {
+    rlimit own{};
+    if (::getrlimit(resource, &own) == 0) memory = std::min<std::uint64_t>(memory, own.rlim_cur);
+  }
+  return memory;
 }
 
 }  // namespace rutile::posix

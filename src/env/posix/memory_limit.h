@@ -5,7 +5,8 @@
 
 namespace rutile::posix {
 
-// Bytes that this process may use: what the machine has, or less if a control group allows less.
+// Bytes that this process may use: what the machine has, or less if a control group or a
+// resource limit (RLIMIT_DATA, RLIMIT_AS) allows less.
 std::uint64_t MemoryLimit();
 
 // The least that any of the groups of /proc/self/cgroup allows, whose text `groups` is; `root` is

@@ -7,6 +7,7 @@
 #include <string>
 #include <utility>
 #include <variant>
+#include <vector>
 
 #include "codec/memcomparable.h"
 #include "cop/query.h"
@@ -14,6 +15,7 @@
 #include "rpc/services/convert.h"
 #include "rpc/services/txn_errors.h"
 #include "rpc/services/txn_requests.h"
+#include "store/busy_backoff.h"
 
 namespace rutile::rpc {
 namespace {
@@ -23,35 +25,89 @@ using ProtoRanges = google::protobuf::RepeatedPtrField<coprocessor::KeyRange>;
 // Of a request that names no limit.
 constexpr Duration kLongestQuery = Seconds(60);
 
+// A response has at most this many further tasks. TiDB sends 4 by default, and 25,000 at most.
+constexpr int kMaxBatchedTasks = 25'000;
+// The further tasks of a request share an eighth of the node's memory for queries, and its own task
+// may take the rest. So they cannot starve it, and TiDB sends each one that is refused on its own.
+constexpr std::size_t kBatchedTasksShare = 8;
+// An answer counts twice, since it is copied into a gRPC message. This keeps it below a gibibyte.
+constexpr std::size_t kMaxQueryBytes = std::size_t{2} << 30;
+
+// The memory and the answer of one region's query.
+struct QueryTask {
+  QueryTask(std::size_t max_bytes, cop::MemoryBudget::Quotas quotas, bool is_batched_in)
+      : budget(max_bytes, std::move(quotas)), is_batched(is_batched_in) {}
+
+  cop::MemoryBudget budget;
+  // Covers the task's part of the request and of the response.
+  cop::Reservation messages{budget};
+  const bool is_batched;
+  cop::Answer answer;
+};
+
+// Returns the memory of a task before it has a plan: its iterators or its error, and the copies of
+// its ranges and of the transactions that the reader knows about.
+std::size_t TaskBytes(const ProtoRanges& ranges, const mvcc::View& view) {
+  constexpr std::size_t kFixedBytes = std::size_t{32} << 10;
+  constexpr std::size_t kRangeBytes = 320;
+  constexpr std::size_t kKnownTransactionBytes = 256;
+  std::size_t bytes =
+      kFixedBytes + (view.bypassed.size() + view.committed.size()) * kKnownTransactionBytes;
+  for (const coprocessor::KeyRange& range : ranges) {
+    bytes += kRangeBytes + 4 * (range.start().size() + range.end().size());
+  }
+  return bytes;
+}
+
+std::size_t LockBytes(const mvcc::Lock& lock) {
+  std::size_t bytes = sizeof lock + lock.primary.size();
+  for (const std::string& key : lock.secondaries) bytes += sizeof(std::string) + key.size();
+  for (const mvcc::Lock& holder : lock.holders) bytes += LockBytes(holder);
+  return bytes;
+}
+
 // A query of one region, turn after turn.
 class QueryWalk {
  public:
-  QueryWalk(cop::Request request, const Clock& clock, std::shared_ptr<cop::Answer> answer)
-      : request_(std::move(request)), clock_(clock), answer_(std::move(answer)) {}
+  QueryWalk(cop::Request request, const Clock& clock, std::shared_ptr<QueryTask> task)
+      : request_(std::move(request)), clock_(clock), task_(std::move(task)) {}
 
   Result<bool> operator()(const store::ReadView& data, const mvcc::View& view,
                           const mvcc::LockMap& locks) {
     // That turn is on a thread that serves point reads.
     if (data.turn->is_first()) return false;
+    Result<bool> is_done = Step(data, view, locks);
+    if (!is_done.ok()) query_ = nullptr;
+    task_->budget.Trim();
+    return is_done;
+  }
+
+ private:
+  Result<bool> Step(const store::ReadView& data, const mvcc::View& view,
+                    const mvcc::LockMap& locks) {
     if (query_ == nullptr) {
       RUTILE_RETURN_IF_ERROR(CheckWithin(data.region));
-      RUTILE_ASSIGN_OR_RETURN(query_,
-                              cop::Query::Prepare(request_, {.snapshot = data.snapshot,
-                                                             .view = view,
-                                                             .locks = locks,
-                                                             .within = store::BoundsOf(data.region),
-                                                             .clock = clock_}));
+      const cop::Source source{.snapshot = data.snapshot,
+                               .view = view,
+                               .locks = locks,
+                               .within = store::BoundsOf(data.region),
+                               .resources = {.memory = task_->budget, .clock = clock_}};
+      RUTILE_ASSIGN_OR_RETURN(query_, cop::Query::Prepare(request_, source));
     }
     kv::NoteKey(data, request_.ranges.front().lower);
     RUTILE_ASSIGN_OR_RETURN(const cop::Query::Progress progress, query_->Step());
     data.turn->Step(progress.read_bytes);
-    data.turn->Keep(progress.grown_bytes);
     if (!progress.is_done) return false;
-    RUTILE_ASSIGN_OR_RETURN(*answer_, query_->Finish());
+    RUTILE_ASSIGN_OR_RETURN(cop::Answer answer, query_->Finish());
+    // The answer takes over the memory that the query releases.
+    query_ = nullptr;
+    const std::size_t bytes =
+        answer.lock ? 3 * LockBytes(answer.lock->lock) : 2 * answer.data.size();
+    if (!task_->messages.Grow(bytes)) return task_->budget.status();
+    task_->answer = std::move(answer);
     return true;
   }
 
- private:
   // What lies beyond the region would be left out without a word.
   Status CheckWithin(const store::Region& region) const {
     const bool fits = std::ranges::all_of(request_.ranges, [&](const KeyRange& range) {
@@ -65,17 +121,30 @@ class QueryWalk {
 
   cop::Request request_;
   const Clock& clock_;
-  std::shared_ptr<cop::Answer> answer_;
+  std::shared_ptr<QueryTask> task_;
   std::unique_ptr<cop::Query> query_;
 };
 
 template <class Response>
-void FillQueryAnswer(const kv::TxnReply<kv::Walked>& reply, cop::Answer& answer, Response* out) {
+void FillQueryFailure(const Status& status, const QueryTask& task, Response* out) {
+  if (!task.budget.is_busy() && !(task.is_batched && task.budget.has_failed())) {
+    return out->set_other_error(std::string(status.message()));
+  }
+  const store::ServerIsBusy busy{
+      .reason = task.is_batched ? "the batched task does not fit into memory; send it on its own"
+                                : std::string(status.message()),
+      .backoff = store::kBusyBackoff};
+  ToProto(store::RegionError(busy), out->mutable_region_error());
+}
+
+template <class Response>
+void FillQueryAnswer(const kv::TxnReply<kv::Walked>& reply, QueryTask& task, Response* out) {
+  cop::Answer& answer = task.answer;
   if (const auto* error = std::get_if<store::RegionError>(&reply)) {
     return ToProto(*error, out->mutable_region_error());
   }
   if (const auto* status = std::get_if<Status>(&reply)) {
-    return out->set_other_error(std::string(status->message()));
+    return FillQueryFailure(*status, task, out);
   }
   if (answer.lock) return ToProto(*answer.lock, out->mutable_locked());
   out->set_data(std::move(answer.data));
@@ -106,7 +175,13 @@ class QueryOfRegions : public std::enable_shared_from_this<QueryOfRegions> {
 
   template <class Response>
   void Ask(const kvrpcpb::Context& context, const ProtoRanges& ranges, cop::Request request,
-           const mvcc::View& view, Response* response) {
+           const mvcc::View& view, std::shared_ptr<QueryTask> task, Response* response) {
+    if (!task->messages.Grow(TaskBytes(ranges, view))) {
+      FillQueryFailure(task->budget.status(), *task, response);
+      return EndOne();
+    }
+    tasks_.push_back(task);
+    request.ranges.reserve(static_cast<std::size_t>(ranges.size()));
     for (const coprocessor::KeyRange& range : ranges) {
       request.ranges.push_back({.lower = range.start(), .upper = range.end()});
     }
@@ -118,11 +193,10 @@ class QueryOfRegions : public std::enable_shared_from_this<QueryOfRegions> {
     header.is_query = true;
     if (header.time_limit == Duration()) header.time_limit = kLongestQuery;
     const KeyRange span = SpanOf(request.ranges);
-    auto answer = std::make_shared<cop::Answer>();
     parts_.txn.Walk(
-        header, span, view, QueryWalk(std::move(request), parts_.clock, answer),
-        [self = shared_from_this(), answer, response](const kv::TxnReply<kv::Walked>& reply) {
-          FillQueryAnswer(reply, *answer, response);
+        header, span, view, QueryWalk(std::move(request), parts_.clock, task),
+        [self = shared_from_this(), task, response](const kv::TxnReply<kv::Walked>& reply) {
+          FillQueryAnswer(reply, *task, response);
           self->EndOne();
         });
   }
@@ -133,6 +207,8 @@ class QueryOfRegions : public std::enable_shared_from_this<QueryOfRegions> {
   }
 
   const CoprocessorParts parts_;
+  // A finished task keeps its memory until the whole response is handed over.
+  std::vector<std::shared_ptr<QueryTask>> tasks_;
   std::atomic<int> left_;
   UniqueFunction<void()> done_;
 };
@@ -149,6 +225,11 @@ Result<mvcc::View> ViewOfQuery(const Served& served, const coprocessor::Request&
   if (request.versioned_ranges_size() > 0) {
     return Status(Code::kUnimplemented, "ranges with timestamps of their own are not supported");
   }
+  if (request.tasks_size() > kMaxBatchedTasks) {
+    return Status(Code::kInvalidArgument, "a coprocessor request has more than " +
+                                              std::to_string(kMaxBatchedTasks) +
+                                              " batched tasks; lower tidb_store_batch_size");
+  }
   RUTILE_RETURN_IF_ERROR(cop::Query::CheckType(request.tp()));
   return ToView(request.context(), request.start_ts(), /*needs_commits=*/false);
 }
@@ -162,23 +243,42 @@ void AnswerCoprocessor(const CoprocessorParts& parts, const coprocessor::Request
     response->set_other_error(std::string(view.status().message()));
     return done();
   }
+  const std::size_t batched_bytes = parts.memory->limit_bytes() / kBatchedTasksShare;
+  auto own = std::make_shared<QueryTask>(
+      std::min(parts.memory->limit_bytes() - batched_bytes, kMaxQueryBytes),
+      cop::MemoryBudget::Quotas{parts.memory}, /*is_batched_in=*/false);
+  constexpr std::size_t kTaskResponseBytes = 768;
+  if (!own->messages.Grow(request.data().size() +
+                          static_cast<std::size_t>(request.tasks_size()) * kTaskResponseBytes)) {
+    FillQueryFailure(own->budget.status(), *own, response);
+    return done();
+  }
   const auto regions =
       std::make_shared<QueryOfRegions>(parts, 1 + request.tasks_size(), std::move(done));
   cop::Request query{.type = request.tp(),
                      .data = std::make_shared<const std::string>(request.data()),
                      .fills_cache = !request.context().not_fill_cache()};
-  for (const coprocessor::StoreBatchTask& task : request.tasks()) {
+  if (request.tasks_size() > 0) {
+    const cop::MemoryBudget::Quotas quotas = {
+        std::make_shared<MemoryQuota>(std::min(batched_bytes, kMaxQueryBytes / kBatchedTasksShare)),
+        parts.memory};
     kvrpcpb::Context context = request.context();
-    context.set_region_id(task.region_id());
-    *context.mutable_region_epoch() = task.region_epoch();
-    *context.mutable_peer() = task.peer();
     context.clear_term();
-    coprocessor::StoreBatchTaskResponse* answer = response->add_batch_responses();
-    answer->set_task_id(task.task_id());
-    regions->Ask(context, task.ranges(), query, view.value(), answer);
+    for (const coprocessor::StoreBatchTask& task : request.tasks()) {
+      context.set_region_id(task.region_id());
+      *context.mutable_region_epoch() = task.region_epoch();
+      *context.mutable_peer() = task.peer();
+      coprocessor::StoreBatchTaskResponse* answer = response->add_batch_responses();
+      answer->set_task_id(task.task_id());
+      regions->Ask(context, task.ranges(), query, view.value(),
+                   std::make_shared<QueryTask>(quotas.front()->limit_bytes(), quotas,
+                                               /*is_batched_in=*/true),
+                   answer);
+    }
   }
   query.page_rows = request.paging_size();
-  regions->Ask(request.context(), request.ranges(), std::move(query), view.value(), response);
+  regions->Ask(request.context(), request.ranges(), std::move(query), view.value(), std::move(own),
+               response);
 }
 
 }  // namespace rutile::rpc

@@ -124,8 +124,9 @@ void StoreService::GetHealthFeedback(const kvrpcpb::GetHealthFeedbackRequest& /*
 
 void StoreService::Coprocessor(const coprocessor::Request& request, coprocessor::Response* response,
                                Finished done) {
-  AnswerCoprocessor({.txn = txn_, .served = served_, .clock = store_.clock()}, request, response,
-                    std::move(done));
+  AnswerCoprocessor(
+      {.txn = txn_, .served = served_, .clock = store_.clock(), .memory = query_memory_}, request,
+      response, std::move(done));
 }
 
 void StoreService::Register(Methods* methods) {

@@ -2,10 +2,12 @@
 
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <string>
 #include <utility>
 #include <vector>
 
+#include "base/quota.h"
 #include "base/task.h"
 #include "kv/txn_kv.h"
 #include "proto/coprocessor.pb.h"
@@ -27,9 +29,14 @@ class StoreService {
   using Split = std::function<void(const store::RequestHeader& header,
                                    std::vector<std::string> keys, store::SplitDone done)>;
 
-  // Store and transactions outlive the service.
-  StoreService(store::Store& store, kv::TxnKv& txn, Served served, Split split)
-      : store_(store), txn_(txn), served_(std::move(served)), split_(std::move(split)) {}
+  // Store and transactions outlive the service. All queries together may hold `query_memory_bytes`.
+  StoreService(store::Store& store, kv::TxnKv& txn, Served served, Split split,
+               std::size_t query_memory_bytes = std::size_t{1} << 30)
+      : store_(store),
+        txn_(txn),
+        served_(std::move(served)),
+        split_(std::move(split)),
+        query_memory_(std::make_shared<MemoryQuota>(query_memory_bytes)) {}
 
   void Register(Methods* methods);
 
@@ -57,6 +64,7 @@ class StoreService {
   kv::TxnKv& txn_;
   const Served served_;
   const Split split_;
+  const std::shared_ptr<MemoryQuota> query_memory_;
 };
 
 }  // namespace rutile::rpc

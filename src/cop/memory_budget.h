@@ -1,0 +1,105 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <utility>
+#include <vector>
+
+#include "base/quota.h"
+#include "base/status.h"
+
+namespace rutile::cop {
+
+// Limits the memory of one query. Every part of a query reserves memory here before it allocates.
+//
+// The budget takes its bytes from quotas that it shares with other queries, in steps, so most
+// reservations only compare two numbers. The first refusal is final: all later reservations fail
+// too, and status() says why.
+//
+// Not thread-safe: one thread uses it at a time.
+class MemoryBudget {
+ public:
+  using Quotas = std::vector<std::shared_ptr<MemoryQuota>>;
+
+  // REQUIRES: no quota has a lower limit than `max_bytes`.
+  explicit MemoryBudget(std::size_t max_bytes, Quotas quotas = {})
+      : max_bytes_(max_bytes), quotas_(std::move(quotas)) {}
+  MemoryBudget(const MemoryBudget&) = delete;
+  MemoryBudget& operator=(const MemoryBudget&) = delete;
+  // REQUIRES: all its reservations are destroyed.
+  ~MemoryBudget() { Trim(); }
+
+  std::size_t max_bytes() const { return max_bytes_; }
+  std::size_t used_bytes() const { return used_bytes_; }
+  // Returns the bytes that no reservation holds to the quotas.
+  void Trim();
+  // Returns whether the query or one of its quotas has used more than half of its limit. A query
+  // that can hand over results early should then do so.
+  bool IsTight() const;
+
+  bool has_failed() const { return refusal_ != Refusal::kNone; }
+  // Returns whether the refusal was due to other queries, so that a retry may succeed.
+  bool is_busy() const { return refusal_ == Refusal::kBusy; }
+  // Returns kResourceExhausted after a refusal.
+  Status status() const;
+
+ private:
+  friend class Reservation;
+  enum class Refusal : std::uint8_t { kNone, kTooLarge, kBusy };
+
+  bool Reserve(std::size_t bytes) {
+    if (has_failed() || (bytes > acquired_bytes_ - used_bytes_ && !Acquire(bytes))) return false;
+    used_bytes_ += bytes;
+    return true;
+  }
+  // Takes enough from the quotas for a reservation of `bytes`.
+  bool Acquire(std::size_t bytes);
+
+  const std::size_t max_bytes_;
+  const Quotas quotas_;
+  // Invariant: used_bytes_ <= acquired_bytes_ <= max_bytes_.
+  std::size_t used_bytes_ = 0;
+  std::size_t acquired_bytes_ = 0;
+  Refusal refusal_ = Refusal::kNone;
+};
+
+// Holds bytes of a budget until it is destroyed. The budget outlives it. A method that returns
+// false was refused and has changed nothing; its caller must not allocate.
+class Reservation {
+ public:
+  explicit Reservation(MemoryBudget& budget) : budget_(&budget) {}
+  Reservation(Reservation&& other) noexcept
+      : budget_(other.budget_), bytes_(std::exchange(other.bytes_, 0)) {}
+  Reservation& operator=(Reservation&& other) noexcept {
+    if (this == &other) return *this;
+    Reset();
+    budget_ = other.budget_;
+    bytes_ = std::exchange(other.bytes_, 0);
+    return *this;
+  }
+  ~Reservation() { Reset(); }
+
+  MemoryBudget& budget() const { return *budget_; }
+  std::size_t bytes() const { return bytes_; }
+
+  bool Grow(std::size_t bytes) {
+    if (!budget_->Reserve(bytes)) return false;
+    bytes_ += bytes;
+    return true;
+  }
+  // Holds at least `bytes` afterwards.
+  bool GrowTo(std::size_t bytes) { return bytes <= bytes_ || Grow(bytes - bytes_); }
+  // REQUIRES: it holds that many bytes.
+  void Shrink(std::size_t bytes) {
+    bytes_ -= bytes;
+    budget_->used_bytes_ -= bytes;
+  }
+  void Reset() { Shrink(bytes_); }
+
+ private:
+  MemoryBudget* budget_;
+  std::size_t bytes_ = 0;
+};
+
+}  // namespace rutile::cop
