@@ -172,7 +172,7 @@ def is_test(path):
 
 
 def is_double(path):
-    return is_test(path) or path.as_posix().startswith(('sim/', 'src/env/sim/'))
+    return is_test(path) or path.as_posix().startswith(('fuzz/', 'sim/', 'src/env/sim/'))
 
 
 def check_includes(path, lines):
