@@ -64,10 +64,17 @@ TEST(TimeZones, FollowDaylightSavingTime) {
             "2025-12-31 23:30:00");
 }
 
+TEST(TimeZones, AreLookedUpByALimitedNumberOfNames) {
+  ZoneNameLimit limit(2);
+  for (const char* name : {"a", "a", "b", "a"}) EXPECT_TRUE(limit.Admit(name));
+  EXPECT_FALSE(limit.Admit("c"));
+  EXPECT_TRUE(limit.Admit("b"));
+}
+
 TEST(TimeZones, AreNamesAndNoPaths) {
   EXPECT_THAT(std::string(TimeZone::Load("Moon/Tranquility", 0).status().message()),
               ::testing::HasSubstr("Moon/Tranquility"));
-  for (const char* name : {"/usr/share/zoneinfo/UTC", "../zoneinfo/UTC", "file:UTC"}) {
+  for (const char* name : {"/usr/share/zoneinfo/UTC", "../zoneinfo/UTC", "file:UTC", "Etc//UTC"}) {
     EXPECT_EQ(TimeZone::Load(name, 0).status().code(), Code::kInvalidArgument) << name;
   }
 }

@@ -23,6 +23,12 @@ cctz::civil_second SecondOf(const Civil& at) {
 
 }  // namespace
 
+bool ZoneNameLimit::Admit(const std::string& name) {
+  MutexLock lock(mutex_);
+  if (names_.size() < max_names_) names_.insert(name);
+  return names_.contains(name);
+}
+
 Result<TimeZone> TimeZone::Load(const std::string& name, std::int64_t offset) {
   TimeZone zone;
   if (name == "UTC" || name == "Etc/UTC") return zone;
@@ -33,6 +39,15 @@ Result<TimeZone> TimeZone::Load(const std::string& name, std::int64_t offset) {
   }
   if (name.empty() || !IsZoneName(name)) {
     return Status(Code::kInvalidArgument, "the time zone is neither a name nor an offset");
+  }
+  // The database has about 600 zones.
+  constexpr std::size_t kMaxZoneNames = 2048;
+  static ZoneNameLimit limit(kMaxZoneNames);
+  if (name != "System" && !limit.Admit(name)) {
+    return Status(Code::kResourceExhausted, "this node has been asked for " +
+                                                std::to_string(kMaxZoneNames) +
+                                                " different time zones and does not load " + name +
+                                                "; use an offset, or restart the node");
   }
   cctz::time_zone named;
   if (name == "System") {

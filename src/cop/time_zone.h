@@ -1,9 +1,12 @@
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <set>
 #include <string>
 
+#include "base/mutex.h"
 #include "base/status.h"
 #include "cop/date_time.h"
 
@@ -12,6 +15,21 @@ class time_zone;
 }
 
 namespace rutile::cop {
+
+// Limits how many different zone names are looked up. The library caches the result for each name
+// until the process ends, also where there is no such zone. Thread-safe.
+class ZoneNameLimit {
+ public:
+  explicit ZoneNameLimit(std::size_t max_names) : max_names_(max_names) {}
+
+  // Returns whether the name was admitted before, or there is room for it.
+  bool Admit(const std::string& name);
+
+ private:
+  const std::size_t max_names_;
+  Mutex mutex_;
+  std::set<std::string> names_ GUARDED_BY(mutex_);
+};
 
 // The zone of a session. A TIMESTAMP is stored in UTC, and computed with in this.
 class TimeZone {
