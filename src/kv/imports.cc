@@ -74,13 +74,24 @@ std::unique_ptr<Imports::Load> Imports::Begin(RegionId region) {
 }
 
 void Imports::Keep(const std::string& id, std::unique_ptr<Load> load) {
+  std::uint64_t timer = 0;
   {
     MutexLock lock(mutex_);
+    timer = load->timer_ = ++last_timer_;
     loads_[id].swap(load);
   }
-  executor_.PostAfter(options_.life, [weak = weak_from_this(), id] {
-    if (const auto self = weak.lock()) self->Take(id);
+  executor_.PostAfter(options_.life, [weak = weak_from_this(), id, timer] {
+    if (const auto self = weak.lock()) self->Expire(id, timer);
   });
+}
+
+void Imports::Expire(const std::string& id, std::uint64_t timer) {
+  std::unique_ptr<Load> expired;  // It is freed after the lock is released.
+  MutexLock lock(mutex_);
+  const auto found = loads_.find(id);
+  if (found == loads_.end() || found->second->timer_ != timer) return;
+  expired = std::move(found->second);
+  loads_.erase(found);
 }
 
 std::unique_ptr<Imports::Load> Imports::Take(const std::string& id) {

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <deque>
 #include <map>
 #include <memory>
@@ -54,6 +55,7 @@ class Imports : public std::enable_shared_from_this<Imports> {
     std::size_t part_bytes_;
     QuotaCharge charge_;
     std::deque<std::string> parts_;  // Encoded pairs.
+    std::uint64_t timer_ = 0;        // Identifies the only timer that may expire this import.
   };
 
   // The references outlive it.
@@ -65,6 +67,7 @@ class Imports : public std::enable_shared_from_this<Imports> {
 
   // Null where this store does not lead the region: it gets the pairs through the log.
   std::unique_ptr<Load> Begin(RegionId region);
+  // Holds the import for `Options::life` from now, replacing any other with the same id.
   void Keep(const std::string& id, std::unique_ptr<Load> load);
   // kNotFound for a load that is not here, which the client must send again. A load stays after
   // ServerIsBusy, and goes after any other end.
@@ -77,6 +80,7 @@ class Imports : public std::enable_shared_from_this<Imports> {
   struct Ingestion;
 
   std::unique_ptr<Load> Take(const std::string& id);
+  void Expire(const std::string& id, std::uint64_t timer);
   void WriteNextPart(std::unique_ptr<Ingestion> ingestion);
   void OnWritten(std::unique_ptr<Ingestion> ingestion, store::WriteOutcome outcome);
 
@@ -86,6 +90,7 @@ class Imports : public std::enable_shared_from_this<Imports> {
   const std::shared_ptr<MemoryQuota> quota_;
   Mutex mutex_;
   std::map<std::string, std::unique_ptr<Load>> loads_ GUARDED_BY(mutex_);
+  std::uint64_t last_timer_ GUARDED_BY(mutex_) = 0;
 };
 
 }  // namespace rutile::kv

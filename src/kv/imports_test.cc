@@ -80,6 +80,19 @@ TEST_F(ImportsTest, WhatWaitsIsLimitedInBytesAndInTime) {
   EXPECT_EQ(std::get<Status>(Ingest(*imports)).code(), Code::kNotFound);
 }
 
+// An import is kept again when its client resends it, and when ingestion meets ServerIsBusy.
+TEST_F(ImportsTest, AnImportThatIsKeptAgainOutlivesItsFirstTimer) {
+  options_.life = Seconds(5);
+  const auto imports = ImportsOf(leader_);
+  Write({Key("old")}, "there");
+  ASSERT_TRUE(Stage(*imports, Now()));
+  world_.RunFor(Seconds(4));
+  ASSERT_TRUE(Stage(*imports, Now()));
+  world_.RunFor(Seconds(4));
+  Must(Ingest(*imports));
+  ExpectAllPairs();
+}
+
 // As TiDB does it: after any failure it finds the leader and sends the load again.
 TEST_F(ImportsTest, ALoadThatIsSentAgainAfterFaultsIsThereOnceOnAllReplicas) {
   int repeated = 0;
