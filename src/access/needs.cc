@@ -70,6 +70,7 @@ NeedTable ListNeeds() {
        {"GetResourceGroup", "ListResourceGroups", "AcquireTokenBuckets"});
   List(&table, "/import_sstpb.ImportSST/", kWriteAll,
        {"SwitchMode", "Write", "Ingest", "MultiIngest"});
+  List(&table, "/import_sstpb.ImportSST/", kReadAll, {"DuplicateDetect"});
   List(&table, "/keyspacepb.Keyspace/", kAnyUser, {"LoadKeyspace", "LoadKeyspaceByID"});
   List(&table, "/keyspacepb.Keyspace/", kReadAll, {"GetAllKeyspaces"});
   List(&table, "/meta_storagepb.MetaStorage/", kReadAll, {"Get", "Watch"});

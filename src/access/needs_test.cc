@@ -61,6 +61,12 @@ TEST(Needs, WhatIsNotListedIsForAdministrators) {
   EXPECT_TRUE(NeedOf("/rutile.Node/SetNode", nullptr).is_administration);
 }
 
+TEST(Needs, DuplicateDetectionNeedsTheRightToReadAllKeys) {
+  const Need need = NeedOf("/import_sstpb.ImportSST/DuplicateDetect", nullptr);
+  EXPECT_EQ("the right 'read' to all keys", Lack(Clerk(), need, nullptr));
+  EXPECT_EQ(std::nullopt, Lack(User{.grants = {{Right::kRead, KeyRange()}}}, need, nullptr));
+}
+
 TEST(Needs, OfEtcdEveryUserReadsTheSafePointAlone) {
   const std::string key = R"(key: "/tidb/store/gcworker/saved_safe_point")";
   const auto range = [](const std::string& text) {

@@ -7,6 +7,7 @@ rutile_library(kv
           pessimistic_locks.cc raw_kv.cc raw_value.cc region_collection.cc region_flashback.cc region_marks.cc
           region_resolver.cc replica_comparison.cc resolved_timestamps.cc safe_point.cc shared_data.cc split_keys.cc txn_kv.cc
           export_page.cc imports.cc raw_cuts.cc raw_export.cc txn_export.cc txn_read_admission.cc txn_scheduler.cc txn_walk.cc
+          duplicate_scan.cc
   DEPS base codec env pairs engine mvcc txn store
   LIBS ${FARMHASH})
 

@@ -36,6 +36,7 @@ rutile_library(rpc_services
           services/store_service.cc services/tso_stream.cc services/txn_errors.cc services/txn_requests.cc
           services/txn_safe_point.cc services/txn_service.cc services/value_stream.cc
           services/refused_calls.cc services/unsupported_calls.cc services/global_config_calls.cc
+          services/duplicate_stream.cc
   DEPS base codec env mvcc txn cop store kv placement proto rpc_seam)
 
 rutile_library(rpc
@@ -59,7 +60,7 @@ rutile_test(rpc
 
 # Queries in a simulated world.
 rutile_test(queries
-  SOURCES coprocessor_calls_test.cc
+  SOURCES coprocessor_calls_test.cc duplicate_stream_test.cc
   DEPS cop engine_testing kv proto rpc_services)
 
 # The way of a call from one process to another: on its own because the thread sanitizer runs it,

@@ -116,6 +116,11 @@ void ImportService::Register(Methods* methods) {
         for (const import_sstpb::SSTMeta& meta : request.ssts()) ids.push_back(meta.uuid());
         Ingest(*imports_, request.context(), std::move(ids), response, std::move(done));
       });
+  methods->HandleStream<import_sstpb::DuplicateDetectRequest>(
+      service + "DuplicateDetect",
+      [this](const std::string& /*peer*/, std::shared_ptr<StreamSender> sender) {
+        return NewDuplicateStream(duplicates_, std::move(sender));
+      });
 }
 
 }  // namespace rutile::rpc

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "kv/imports.h"
+#include "rpc/services/duplicate_stream.h"
 #include "rpc/services/methods.h"
 #include "rpc/services/served.h"
 
@@ -15,13 +16,15 @@ class ImportService {
   // The references outlive the service, and the service the server.
   ImportService(store::Store& store, Executor& executor, Served served)
       : imports_(std::make_shared<kv::Imports>(store, executor, kv::Imports::Options())),
-        served_(std::move(served)) {}
+        served_(std::move(served)),
+        duplicates_{.store = store, .served = served_} {}
 
   void Register(Methods* methods);
 
  private:
   const std::shared_ptr<kv::Imports> imports_;
   const Served served_;
+  const DuplicateStreamParts duplicates_;
 };
 
 }  // namespace rutile::rpc

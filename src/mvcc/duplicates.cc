@@ -1,0 +1,55 @@
+#include "mvcc/duplicates.h"
+
+#include <utility>
+
+#include "mvcc/keys.h"
+#include "mvcc/records.h"
+
+namespace rutile::mvcc {
+
+Result<std::optional<Duplicate>> DuplicateFinder::Step(const engine::Snapshot& snapshot,
+                                                       engine::Cursor& writes) {
+  const std::optional<VersionKeyParts> parts = SplitVersionKey(writes.key());
+  if (!parts) return Status(Code::kCorruption, "a write record's key has no timestamp");
+  if (parts->lock_key != lock_key_) {
+    lock_key_ = parts->lock_key;
+    state_ = State::kNoVersion;
+  }
+  const Timestamp commit = parts->timestamp;
+  if (state_ == State::kNoVersion && commit <= min_commit_) state_ = State::kDone;
+  if (state_ != State::kDone) {
+    RUTILE_ASSIGN_OR_RETURN(Write write, DecodeWrite(writes.value()));
+    if (write.kind == Write::Kind::kDelete) {
+      state_ = State::kDone;
+    } else if (write.kind == Write::Kind::kPut) {
+      Version version{.commit = commit, .write = std::move(write)};
+      if (state_ == State::kOnePut) {
+        // The cursor stays, so the next step reports the put under it.
+        state_ = State::kReporting;
+        return Report(snapshot, newest_);
+      }
+      if (state_ == State::kReporting) {
+        if (commit <= min_commit_) state_ = State::kDone;
+        writes.Next();
+        return Report(snapshot, version);
+      }
+      newest_ = std::move(version);
+      state_ = State::kOnePut;
+    }
+  }
+  writes.Next();
+  return std::optional<Duplicate>();
+}
+
+Result<std::optional<Duplicate>> DuplicateFinder::Report(const engine::Snapshot& snapshot,
+                                                         const Version& version) const {
+  Duplicate duplicate{.commit = version.commit};
+  RUTILE_ASSIGN_OR_RETURN(duplicate.key, UserKeyOf(lock_key_));
+  if (!key_only_) {
+    RUTILE_ASSIGN_OR_RETURN(duplicate.value,
+                            Reader(snapshot).LoadValue(duplicate.key, version.write));
+  }
+  return std::optional<Duplicate>(std::move(duplicate));
+}
+
+}  // namespace rutile::mvcc

@@ -1,0 +1,61 @@
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include "base/status.h"
+#include "engine/kv_engine.h"
+#include "mvcc/reader.h"
+#include "mvcc/types.h"
+
+namespace rutile::mvcc {
+
+// One version of a key that was put more than once.
+struct Duplicate {
+  std::string key = {};  // The user key.
+  std::string value = {};
+  Timestamp commit = {};
+
+  friend bool operator==(const Duplicate&, const Duplicate&) = default;
+};
+
+// Finds the keys that an import has overwritten, by walking the write column family.
+//
+// A key has duplicates if its newest version is a put above `min_commit` and the version before it
+// is a put too. The finder reports these puts, newest first. It stops at a delete, or after the
+// first put at or below `min_commit`. Lock and rollback records are not versions and are skipped.
+//
+// The finder holds no iterator. A caller may pause between any two steps and resume with a new
+// cursor at the same engine key, so neither memory nor latency depends on the number of versions.
+//
+// Not thread-safe.
+class DuplicateFinder {
+ public:
+  DuplicateFinder(Timestamp min_commit, bool key_only)
+      : min_commit_(min_commit), key_only_(key_only) {}
+
+  // Examines the record under `writes`, which must be valid and belong to `snapshot`. A step either
+  // advances the cursor, reports a duplicate, or both. Returns kCorruption for a malformed record.
+  Result<std::optional<Duplicate>> Step(const engine::Snapshot& snapshot, engine::Cursor& writes);
+
+ private:
+  // What the records of the current key have shown so far.
+  enum class State : std::uint8_t {
+    kNoVersion,
+    kOnePut,  // `newest_` is a duplicate if another put follows.
+    kReporting,
+    kDone,
+  };
+
+  Result<std::optional<Duplicate>> Report(const engine::Snapshot& snapshot,
+                                          const Version& version) const;
+
+  const Timestamp min_commit_;
+  const bool key_only_;
+  std::string lock_key_;  // The current key, as LockKey() encodes it.
+  State state_ = State::kDone;
+  Version newest_;
+};
+
+}  // namespace rutile::mvcc
