@@ -1,4 +1,5 @@
 """What TiDB asks of a cluster beside queries, and what a person reads when it is not served."""
+import concurrent.futures
 import os
 import signal
 import subprocess
@@ -13,7 +14,7 @@ from tidb import harness
 import certificates  # Beside the harness.
 
 
-class Statements(SqlTest):
+class StatementTest(SqlTest):
     NODES = 3
 
     def fill(self, table, doublings, columns='id int primary key, a int, b varchar(400)'):
@@ -29,6 +30,104 @@ class Statements(SqlTest):
         for word in words:
             self.assertIn(word, str(caught.exception))
 
+
+class UniqueIndexes(StatementTest):
+    """TiDB builds them by ingest, and then asks every region of the index for duplicates."""
+    FLAGS = ('--region-bytes', '1000000')
+
+    def assert_index_is_complete(self, table, index, rows):
+        self.sql(f'admin check table {table}')
+        self.assertEqual(self.sql.value(f'select count(*) from {table} use index (`{index}`)'), str(rows))
+
+    def indexes(self, table):
+        return {row[2] for row in self.sql(f'show index from {table}')}
+
+    def test_each_statement_fails_on_a_duplicate_and_succeeds_without(self):
+        for table, statement, index in (('added', 'alter table added add unique index once (a)', 'once'),
+                                        ('created', 'create unique index once on created (a)', 'once'),
+                                        ('keyed', 'alter table keyed add primary key (a)', 'PRIMARY')):
+            with self.subTest(statement):
+                self.sql(f'create table {table} (id int, a int not null)')
+                self.sql(f'insert into {table} values (1, 10), (2, 20), (3, 10)')
+                self.assert_refused(statement, "Duplicate entry '10'")
+                self.assertEqual(self.indexes(table), set())
+                self.sql(f'delete from {table} where id = 3')
+                self.sql(statement)
+                self.assert_index_is_complete(table, index, 2)
+                self.assert_refused(f'insert into {table} values (4, 20)', "Duplicate entry '20'")
+
+    def test_a_column_with_a_unique_index_is_converted(self):
+        self.sql('create table converted (id int primary key, a varchar(9), unique index once (a))')
+        self.sql("insert into converted values (1, '1'), (2, '2'), (3, '01'), (4, null), (5, null)")
+        self.assert_refused('alter table converted modify column a int', "Duplicate entry '1'")
+        self.sql('delete from converted where id = 3')
+        self.sql('alter table converted modify column a int')
+        self.assert_index_is_complete('converted', 'once', 4)
+        self.assertEqual(self.sql('select id from converted where a = 2'), [('2',)])
+
+    def assert_only_the_store_finds_the_duplicate(self, table, statement):
+        """The first and the last row have a = 7. TiDB imports them separately, so it never sees both."""
+        self.assert_refused(statement, "Duplicate entry '7'")
+        self.assertNotIn('once', self.indexes(table))
+        harness.wait_until('the task to be archived', lambda: not self.sql('select 1 from mysql.tidb_global_task'))
+        imports = self.sql.value('select count(*) from mysql.tidb_background_subtask_history '
+                                 'where task_key = (select max(id) from mysql.tidb_global_task_history)')
+        self.assertGreater(int(imports), 1)
+        self.sql(f'update {table} set a = 8 where id = 0')
+        self.sql(statement)
+        self.assert_index_is_complete(table, 'once', 3)
+
+    def test_a_duplicate_in_another_batch_of_regions_is_found(self):
+        self.sql('create table batches (id int primary key, a int)')
+        self.sql('insert into batches values (0, 7), (500000, 1), (1099999, 7)')
+        # With two servers, TiDB imports the rows of 100 regions at a time.
+        self.start_tidb('second-tidb', self.endpoints).session().close()
+        harness.wait_until('both servers to register', lambda: self.sql('select 1 from mysql.dist_framework_meta')[1:])
+        self.sql('split table batches between (0) and (1100000) regions 110')
+        self.assert_only_the_store_finds_the_duplicate('batches', 'alter table batches add unique index once (a)')
+
+    def test_a_duplicate_in_another_partition_is_found(self):
+        self.sql('create table parts (id int, a int) partition by hash (id) partitions 3')
+        self.sql('insert into parts values (0, 7), (1, 1), (2, 7)')
+        self.assert_only_the_store_finds_the_duplicate('parts', 'alter table parts add unique index once (a) global')
+
+    def test_an_index_of_several_regions_is_added_while_rows_are_inserted(self):
+        self.fill('busy', 12)
+        self.sql("update busy set b = concat(md5(id), repeat('.', 300))")
+        inserted, done = [], threading.Event()
+
+        def insert(session):
+            while not done.wait(0.02) and len(inserted) < 10_000:
+                row = 10_000 + len(inserted)
+                session(f'insert into busy values ({row}, 0, md5({row}))')
+                inserted.append(row)
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            writer = pool.submit(insert, self.session())
+            try:
+                self.sql('alter table busy add unique index once (b) pre_split_regions = '
+                         "(by ('4'), ('8'), ('c'))")
+            finally:
+                done.set()
+            writer.result()
+        self.assertGreater(len(self.sql('show table busy index once regions')), 1)
+        self.assert_index_is_complete('busy', 'once', 4096 + len(inserted))
+
+    def test_of_an_index_and_a_concurrent_duplicate_exactly_one_fails(self):
+        self.sql('create table raced (id int primary key, a int)')
+        self.sql('insert into raced values (1, 10), (2, 20)')
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            index = pool.submit(self.session(), 'alter table raced add unique index once (a)')
+            building = ("select 1 from information_schema.ddl_jobs where table_name = 'raced' "
+                        "and schema_state = 'write reorganization'")
+            harness.wait_until('the index build to start', lambda: index.done() or self.sql(building))
+            row = pool.submit(self.sql, 'insert into raced values (3, 10)')
+            errors = [str(each.exception()) for each in (index, row) if each.exception()]
+        self.assertEqual(len(errors), 1, errors)
+        self.assertIn("Duplicate entry '10'", errors[0])
+        self.sql('admin check table raced')
+
+
+class Statements(StatementTest):
     def add_index_while_rows_change(self, table):
         self.fill(table, 15)
         self.sql(f'split table {table} between (0) and (32768) regions 4')
@@ -75,6 +174,34 @@ class Statements(SqlTest):
         after = self.sql('admin checksum table imported')[0][2:]
         self.assertEqual(after[1:], before[1:])
         self.assertNotEqual(after[0], before[0])
+
+    def test_uncorrelated_exists_subqueries(self):
+        self.sql('create table people (id int primary key, name varchar(20), age int, key (age))')
+        self.sql("insert into people values (1, 'a', 30)")
+        for condition, exists in (("name = 'a'", '1'), ("name = 'b'", '0'), ('age > 20', '1'), ('id > 1', '0')):
+            self.assertEqual(self.sql.value(f'select exists (select * from people where {condition})'), exists)
+        for row in (2, 3):
+            self.sql(f"insert into people select {row}, 'b', 40 from dual "
+                     "where not exists (select 1 from people where name = 'b')")
+        self.assertEqual(self.sql('select id from people order by id'), [('1',), ('2',)])
+
+    def test_a_quotient_that_prints_as_zero_is_true(self):
+        self.sql('create table jobs (id int primary key, done int, total int)')
+        self.sql('insert into jobs values (1, 1, 30000), (2, 0, 5), (3, 1, 2)')
+        self.assertEqual(self.sql('select id from jobs where done / total order by id'), [('1',), ('3',)])
+
+    def test_region_tables_list_every_region(self):
+        self.sql('create table wide (id int primary key)')
+        self.sql('split table wide between (0) and (40000) regions 40')
+        regions = {row[0] for row in self.sql('show table wide regions')}
+        self.assertGreaterEqual(len(regions), 40)
+        for view in ('tikv_region_status', 'tikv_region_peers'):
+            listed = {row[0] for row in self.sql(f'select region_id from information_schema.{view}')}
+            self.assertLessEqual(regions, listed, view)
+
+    def test_the_backup_statement_fails_and_names_the_alternative(self):
+        self.fill('saved', 1)
+        self.assert_refused(f"backup table saved to 'local://{self.scratch}/br'", 'rutile backup')
 
     def test_statistics_lead_to_estimates(self):
         self.fill('analyzed', 13, 'id int primary key, a int, b varchar(400), v int as (a % 10), key (a), key kv (v)')
@@ -188,7 +315,7 @@ class Secured(certificates.TlsTest):
         self.addCleanup(server.kill)
         sql = server.session()
         self.addCleanup(sql.close)
-        for statement in ('create table t (a int)', 'insert into t values (1), (2)', 'alter table t add index (a)'):
+        for statement in ('create table t (a int)', 'insert into t values (1), (2)', 'alter table t add unique (a)'):
             sql(statement)
         self.assertEqual(sql.value('select sum(a) from t use index (a)'), '3')
         self.assertEqual(sql.value('select count(*) from information_schema.tikv_store_status'), '3')

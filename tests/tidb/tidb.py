@@ -98,7 +98,8 @@ class Server:
                 [program(), *store, '--host=127.0.0.1', f'-P={self.port}', '--status-host=127.0.0.1',
                  f'--status={self._status_port}', f'--socket={directory}/socket', f'--temp-dir={directory}/temp',
                  f'--log-slow-query={directory}/slow.log', f'--config={directory}/config.toml'],
-                stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+                stdin=subprocess.DEVNULL, stdout=log, stderr=log,
+                env=dict(os.environ, AWS_EC2_METADATA_DISABLED='true'))  # The tests stay on this machine.
 
     def _try_session(self) -> Session | None:
         if self.process.poll() is not None:
