@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "base/json.h"
 #include "sim/markup.h"
 
 namespace rutile::sim {
@@ -39,7 +40,7 @@ class States {
  public:
   int Number(const TimelineReplica& replica) {
     Json json = ReplicaAsJson(replica);
-    const auto [found, is_new] = numbers_.try_emplace(json.dump(), numbers_.size());
+    const auto [found, is_new] = numbers_.try_emplace(DumpJson(json), numbers_.size());
     if (is_new) all_.push_back(std::move(json));
     return static_cast<int>(found->second);
   }
@@ -116,7 +117,7 @@ std::string PageData(const Timeline& timeline, const PageWords& words) {
   data["states"] = states.Take();
   data["messages"] = MessagesAsJson(timeline);
   data["bands"] = BandsAsJson(timeline);
-  return data.dump(-1, ' ', false, Json::error_handler_t::replace);
+  return DumpJson(data);
 }
 
 std::string RenderPage(const Timeline& timeline, const PageWords& words) {

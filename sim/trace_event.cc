@@ -5,6 +5,8 @@
 #include <nlohmann/json.hpp>
 #include <utility>
 
+#include "base/json.h"
+
 namespace rutile::sim {
 namespace {
 
@@ -57,7 +59,7 @@ class Reader {
   const Json* Object(const Json& object, const std::string& path) {
     const Json* member = Member(object, path, "an object");
     if (member != nullptr && !member->is_object()) {
-      Fail(path + " is " + member->dump() + "; expected an object");
+      Fail(path + " is " + DumpJson(*member) + "; expected an object");
       return nullptr;
     }
     return member;
@@ -66,7 +68,7 @@ class Reader {
     const Json* member = Member(object, path, "a number");
     if (member == nullptr) return 0;
     if (!member->is_number_unsigned()) {
-      Fail(path + " is " + member->dump() + "; expected a number");
+      Fail(path + " is " + DumpJson(*member) + "; expected a number");
       return 0;
     }
     return member->get<std::uint64_t>();
@@ -74,7 +76,7 @@ class Reader {
   bool Flag(const Json& object, const std::string& path) {
     const Json* member = Member(object, path, "true or false");
     if (member == nullptr) return false;
-    if (!member->is_boolean()) Fail(path + " is " + member->dump() + "; expected true or false");
+    if (!member->is_boolean()) Fail(path + " is " + DumpJson(*member) + "; expected true or false");
     return member->is_boolean() && member->get<bool>();
   }
   // Ids of nodes are numbers in quotes.
@@ -87,7 +89,7 @@ class Reader {
     const std::string text = json.is_string() ? json.get<std::string>() : "";
     const auto [end, failed] = std::from_chars(text.data(), text.data() + text.size(), value);
     if (failed != std::errc() || end != text.data() + text.size()) {
-      Fail(path + " is " + json.dump() + "; expected the number of a node in quotes");
+      Fail(path + " is " + DumpJson(json) + "; expected the number of a node in quotes");
     }
     return PeerId(value);
   }
@@ -101,13 +103,13 @@ class Reader {
         return static_cast<Enum>(i);
       }
     }
-    Fail(path + " is " + member->dump() + "; expected " + expected);
+    Fail(path + " is " + DumpJson(*member) + "; expected " + expected);
     return Enum();
   }
   raft::PeerIds Ids(const Json& list, const std::string& path) {
     raft::PeerIds ids;
     if (!list.is_array()) {
-      Fail(path + " is " + list.dump() + "; expected a list of nodes");
+      Fail(path + " is " + DumpJson(list) + "; expected a list of nodes");
       return ids;
     }
     for (const Json& id : list) ids.push_back(IdOf(id, path));
@@ -298,11 +300,11 @@ std::string ToJson(const TraceEvent& event) {
   Json properties = PropertiesJson(event);
   if (!properties.empty()) json["prop"] = std::move(properties);
   const Json line = {{"tag", "trace"}, {"group", event.group.value()}, {"event", std::move(json)}};
-  return line.dump();
+  return DumpJson(line);
 }
 
 Result<std::optional<TraceEvent>> ParseTraceEvent(std::string_view line) {
-  const Json json = Json::parse(line, nullptr, /*allow_exceptions=*/false);
+  const Json json = ParseJson<Json>(line);
   if (!json.is_object()) {
     return Status(Code::kInvalidArgument, "this is no JSON object; expected one event");
   }

@@ -12,6 +12,7 @@
 #include <utility>
 
 #include "backup/restore.h"
+#include "base/json.h"
 #include "cmd/commands.h"
 
 namespace rutile::cmd {
@@ -107,7 +108,7 @@ Status PrintBackups(backup::Repository& repository, bool as_json) {
                           {"bytes", TotalsOf(*begun).bytes}};
   }
   if (lines.empty()) lines.emplace_back("an archive, and no backup that it could follow");
-  for (const std::string& line : as_json ? std::vector{json.dump(2)} : lines) PrintLine(line);
+  for (const std::string& line : as_json ? std::vector{DumpJson(json, 2)} : lines) PrintLine(line);
   return damage;
 }
 

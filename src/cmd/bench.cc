@@ -10,6 +10,7 @@
 #include <nlohmann/json.hpp>
 #include <string>
 
+#include "base/json.h"
 #include "bench/load/runner.h"
 #include "cmd/client_session.h"
 #include "cmd/commands.h"
@@ -142,7 +143,7 @@ int RunBench(const BenchFlags& flags) {
   if (terminal) std::fputs("\r\033[K", stderr);
   if (!report.ok()) return Fail(report.status());
   if (flags.json) {
-    std::printf("%s\n", ToJson(flags, report.value()).dump().c_str());
+    std::printf("%s\n", DumpJson(ToJson(flags, report.value())).c_str());
   } else {
     Print(report.value());
   }

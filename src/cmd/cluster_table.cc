@@ -5,6 +5,8 @@
 #include <cstdio>
 #include <nlohmann/json.hpp>
 
+#include "base/json.h"
+
 namespace rutile::cmd {
 namespace {
 
@@ -73,7 +75,7 @@ std::string FormatSize(std::uint64_t bytes) {
 }
 
 std::optional<NodeRest> FindRest(const std::string& cluster, const std::string& named) {
-  const Json json = Json::parse(cluster);
+  const Json json = ParseJson<Json>(cluster);
   for (const Json& node : json["nodes"]) {
     if (node["name"] != named && node["address"] != named && node["store_id"].dump() != named) {
       continue;
@@ -91,7 +93,7 @@ std::optional<NodeRest> FindRest(const std::string& cluster, const std::string& 
 }
 
 bool PrintCluster(const std::string& cluster) {
-  const Json json = Json::parse(cluster);
+  const Json json = ParseJson<Json>(cluster);
   PrintNodes(json["nodes"]);
   PrintMoves(json);
   PrintStuck(json["nodes"]);

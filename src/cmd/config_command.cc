@@ -7,6 +7,7 @@
 #include <memory>
 #include <nlohmann/json.hpp>
 
+#include "base/json.h"
 #include "base/printable.h"
 #include "cmd/commands.h"
 #include "cmd/node_status.h"
@@ -109,7 +110,7 @@ Status ShowSettings(const ConfigFlags& flags) {
       if (one.has_next_value()) json[node][one.name()]["next_value"] = one.next_value();
     }
   }
-  PrintLine(json.dump(2));
+  PrintLine(DumpJson(json, 2));
   return {};
 }
 

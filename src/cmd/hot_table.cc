@@ -4,6 +4,8 @@
 #include <cstdio>
 #include <nlohmann/json.hpp>
 
+#include "base/json.h"
+
 namespace rutile::cmd {
 
 void PrintHotRanges(const std::vector<ShownNode>& nodes) {
@@ -11,7 +13,7 @@ void PrintHotRanges(const std::vector<ShownNode>& nodes) {
   std::vector<json> ranges;
   for (const ShownNode& node : nodes) {
     // Absent in answers of earlier versions.
-    for (const json& range : json::parse(node.status).value("hot", json::array())) {
+    for (const json& range : ParseJson<json>(node.status).value("hot", json::array())) {
       ranges.emplace_back(range)["node"] = node.name;
     }
   }

@@ -7,6 +7,8 @@
 #include <tuple>
 #include <utility>
 
+#include "base/json.h"
+
 namespace rutile::cmd {
 namespace {
 
@@ -42,7 +44,7 @@ std::vector<LostRegion> FindLostRegions(const std::vector<NodeStatus>& nodes,
   std::map<std::uint64_t, std::vector<Replica>> regions;
   std::map<std::uint64_t, std::string> names;
   for (const NodeStatus& node : nodes) {
-    const Json status = Json::parse(node.json);
+    const Json status = ParseJson<Json>(node.json);
     for (const Json& member : status["members"]) names[member["store_id"]] = member["name"];
     for (const Json& replica : status["replicas"]) {
       regions[replica["region"]].push_back({.node = &node, .status = replica});

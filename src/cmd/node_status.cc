@@ -3,6 +3,7 @@
 #include <nlohmann/json.hpp>
 #include <utility>
 
+#include "base/json.h"
 #include "client/placement_calls.h"
 #include "proto/rutile/node.pb.h"
 
@@ -24,9 +25,8 @@ std::vector<Result<std::string>> AskNodes(ClientSession& session,
   for (std::size_t i = 0; i < answers.size(); ++i) {
     if (!answers[i].ok()) continue;
     rutile::StatusResponse response;
-    const bool is_status =
-        response.ParseFromString(answers[i].value()) &&
-        nlohmann::json::parse(response.json(), nullptr, /*allow_exceptions=*/false).is_object();
+    const bool is_status = response.ParseFromString(answers[i].value()) &&
+                           ParseJson<nlohmann::json>(response.json()).is_object();
     if (is_status) {
       answers[i] = std::move(*response.mutable_json());
     } else {
@@ -45,7 +45,7 @@ Result<std::vector<MemberAnswer>> AskMembers(ClientSession& session, const Clien
       last = first.status();
       continue;
     }
-    const nlohmann::json status = nlohmann::json::parse(first.value());
+    const nlohmann::json status = ParseJson<nlohmann::json>(first.value());
     const nlohmann::json& members = status["members"];
     if (!scope.is_brief && status.contains("unlisted")) {
       timeout += kTimeToListReplica * status["unlisted"]["replicas"].get<Duration::rep>();

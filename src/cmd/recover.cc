@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/json.h"
 #include "cmd/client_session.h"
 #include "cmd/commands.h"
 #include "cmd/lost_regions.h"
@@ -113,7 +114,7 @@ bool GoesOn(ClientSession& session, const LostRegion& region, const std::set<std
       AskNodes(session, {region.address}, kNodeTimeout,
                {.is_brief = true, .region = RegionId(region.region)});
   if (!answer.front().ok()) return false;
-  const nlohmann::json status = nlohmann::json::parse(answer.front().value());
+  const nlohmann::json status = ParseJson<nlohmann::json>(answer.front().value());
   return std::ranges::any_of(status["replicas"], [&](const auto& replica) {
     return replica["region"] == region.region && replica["role"] == "leader" &&
            std::ranges::none_of(replica["members"], [&](const auto& member) {

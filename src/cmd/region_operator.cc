@@ -10,6 +10,7 @@
 #include <thread>
 #include <utility>
 
+#include "base/json.h"
 #include "client/placement_calls.h"
 #include "cmd/node_status.h"
 #include "proto/pdpb.pb.h"
@@ -106,7 +107,7 @@ Result<RegionOperator::View> RegionOperator::Look() {
         continue;
       }
       last = Status(Code::kUnavailable, "region " + ToString(region_) + " has no leader");
-      const Json status = Json::parse(answers[i].value());
+      const Json status = ParseJson<Json>(answers[i].value());
       for (const Json& member : status["members"]) {
         named.insert(member["address"].get<std::string>());
       }

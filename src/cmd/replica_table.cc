@@ -8,6 +8,8 @@
 #include <string>
 #include <vector>
 
+#include "base/json.h"
+
 namespace rutile::cmd {
 namespace {
 
@@ -51,7 +53,7 @@ void PrintReplica(const std::string& node, const Json& replica) {
       replica["durable"].dump().c_str(), replica["committed"].dump().c_str(),
       replica["last"].dump().c_str(), std::to_string(LagOf(replica)).c_str(),
       std::to_string((Number(replica, "log_bytes_in_memory") + 1023) / 1024).c_str(),
-      replica.value("log_segments", Json(0)).dump().c_str());
+      DumpJson(replica.value("log_segments", Json(0))).c_str());
   if (replica.contains("frozen_for")) {
     std::printf("        frozen, to be merged into region %s\n",
                 replica["frozen_for"].dump().c_str());
@@ -109,7 +111,7 @@ bool PrintReplicas(const std::vector<ShownNode>& shown, const ReplicaChoice& cho
   std::set<std::uint64_t> regions;
   std::size_t led = 0, most = 0;
   for (const ShownNode& one : shown) {
-    Json status = Json::parse(one.status);
+    Json status = ParseJson<Json>(one.status);
     const Parsed& node = nodes.emplace_back(one.name, std::move(status["replicas"]),
                                             status.value("unlisted", Json::object()));
     led += node.unlisted.value("leads", 0UL);

@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "base/json.h"
 
 namespace rutile::cmd {
 namespace {
@@ -18,24 +19,22 @@ namespace {
 using Json = nlohmann::json;
 
 std::string Encode(const SimReport& report) {
-  return Json{{"seed", report.seed},
-              {"violations", report.violations},
-              {"faults", report.faults},
-              {"counts", report.counts},
-              {"probes", report.probes},
-              {"trace_hash", report.trace_hash},
-              {"state_hash", report.state_hash},
-              {"simulated", report.simulated.count()},
-              {"service", report.service.count()},
-              {"settled", report.settled.count()},
-              {"recovery", report.recovery.count()}}
-             // What a violation says of damaged bytes need not be text.
-             .dump(-1, ' ', false, Json::error_handler_t::replace) +
+  return DumpJson(Json{{"seed", report.seed},
+                       {"violations", report.violations},
+                       {"faults", report.faults},
+                       {"counts", report.counts},
+                       {"probes", report.probes},
+                       {"trace_hash", report.trace_hash},
+                       {"state_hash", report.state_hash},
+                       {"simulated", report.simulated.count()},
+                       {"service", report.service.count()},
+                       {"settled", report.settled.count()},
+                       {"recovery", report.recovery.count()}}) +
          "\n";
 }
 
 SimReport Decode(const std::string& line) {
-  const Json json = Json::parse(line);
+  const Json json = ParseJson<Json>(line);
   SimReport report;
   json.at("seed").get_to(report.seed);
   json.at("violations").get_to(report.violations);

@@ -13,6 +13,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/json.h"
 #include "client/placement_calls.h"
 #include "cmd/client_session.h"
 #include "cmd/commands.h"
@@ -50,7 +51,7 @@ Result<std::vector<NodeAnswer>> AskAll(ClientSession& session, const ClientFlags
     node.address = std::move(member.address);
     if (member.status.ok()) {
       node.text = std::move(member.status).value();
-      node.status = Json::parse(node.text);
+      node.status = ParseJson<Json>(node.text);
     } else {
       node.error = member.status.status().message();
     }
@@ -271,7 +272,7 @@ int RunStatus(StatusFlags flags) {
       if (!node.error.empty()) entry["error"] = node.error;
       out["nodes"].push_back(std::move(entry));
     }
-    std::printf("%s\n", out.dump(2).c_str());
+    std::printf("%s\n", DumpJson(out, 2).c_str());
   } else {
     PrintNodes(nodes.value());
     PrintClusterVersion(nodes.value());

@@ -6,6 +6,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/json.h"
 #include "cmd/commands.h"
 #include "cmd/text.h"
 #include "cmd/wal_flags.h"
@@ -72,7 +73,7 @@ class Dump {
       if (std::binary_search(batch.holed.begin(), batch.holed.end(), i)) bytes.reset();
       const Json json = Describe(segment, batch, item, bytes);
       if (flags_.json) {
-        std::printf("%s\n", json.dump().c_str());
+        std::printf("%s\n", DumpJson(json).c_str());
       } else {
         PrintText(json);
       }
@@ -97,7 +98,7 @@ class Dump {
                        {"synced_to", batch.header.synced_to},
                        {"first_live", batch.header.first_live}};
     if (flags_.json) {
-      std::printf("%s\n", json.dump().c_str());
+      std::printf("%s\n", DumpJson(json).c_str());
       return;
     }
     std::printf("%s:%s batch %s watermark: synced to %s, first live segment %s\n",
@@ -184,7 +185,7 @@ class Dump {
     if (json.contains("prev")) line += " after " + IdText(json["prev"]);
     if (json.contains("base")) line += " base " + IdText(json["base"]);
     if (json.contains("log_last")) line += " of a log up to " + IdText(json["log_last"]);
-    if (json.contains("state")) line += " state " + json["state"].dump();
+    if (json.contains("state")) line += " state " + DumpJson(json["state"]);
     line += " mark " + json["mark"]["term"].dump() + "/" + json["mark"]["epoch"].dump();
     std::printf("%s\n", line.c_str());
     if (!json.contains("entries")) return;

@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/json.h"
 #include "cmd/commands.h"
 #include "cmd/wal_flags.h"
 #include "wal/log_use.h"
@@ -123,7 +124,7 @@ int WalStats(const WalFlags& flags) {
   }
   const Json json = UseJson(streams);
   if (flags.json) {
-    std::printf("%s\n", json.dump(2).c_str());
+    std::printf("%s\n", DumpJson(json, 2).c_str());
   } else {
     Print(json);
   }

@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/json.h"
 #include "node/load_watch.h"
 
 namespace rutile::node {
@@ -260,7 +261,7 @@ std::string ClusterJson(const placement::Placement& placement, const DrawnCluste
     json["history"]["write_p99_seconds"].push_back(MicrosToSeconds(load.write_p99_us));
     json["history"]["read_p99_seconds"].push_back(MicrosToSeconds(load.read_p99_us));
   }
-  return json.dump();
+  return DumpJson(json);
 }
 
 }  // namespace rutile::node

@@ -2,6 +2,8 @@
 
 #include <nlohmann/json.hpp>
 
+#include "base/json.h"
+
 namespace rutile::node {
 namespace {
 
@@ -189,7 +191,7 @@ std::string StatusJson(const StatusParts& parts) {
   }
   json["engine"] = Json::object();
   for (const auto& [name, value] : parts.engine) json["engine"][name] = value;
-  return json.dump();
+  return DumpJson(json);
 }
 
 }  // namespace rutile::node
