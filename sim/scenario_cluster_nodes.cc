@@ -1,15 +1,35 @@
 // Nodes that come and go: the verbs, and who has the data then.
 
 #include <algorithm>
+#include <memory>
 #include <set>
 #include <utility>
 
+#include "placement/scheduling_rules.h"
 #include "sim/scenario_cluster.h"
 #include "sim/scenario_words.h"
 
 namespace rutile::sim {
 
 using placement::StoreState;
+
+namespace {
+
+// Returns a flag that is set when the pause is stored.
+std::shared_ptr<bool> PauseScheduling(node::Node& node, Duration ttl) {
+  placement::SchedulingRules rules;
+  rules.pauses["all"] = {.ranges = {KeyRange()},
+                         .expires_at_ms = node.cluster_clock().WallMillis() +
+                                          static_cast<std::uint64_t>(ToMilliseconds(ttl))};
+  auto is_done = std::make_shared<bool>(false);
+  node.placement().Execute(
+      placement::PutValue{.key = placement::SchedulingRules::kKey,
+                          .value = EncodeSchedulingRules(rules)},
+      [is_done](const Result<std::string>& result) { *is_done = result.ok(); });
+  return is_done;
+}
+
+}  // namespace
 
 void ClusterLevel::AddNodeVerbs() {
   AddVerb("join", "NODE", "a node that is no founder joins the cluster, and is up when this ends",
@@ -25,6 +45,17 @@ void ClusterLevel::AddNodeVerbs() {
                 RUTILE_RETURN_IF_ERROR(Join(node));
               }
               return {};
+            });
+          });
+  AddVerb("deny-scheduling", "NODE SPAN", "asks the node to pause the scheduling of all regions",
+          [this](ScenarioWords& words) -> Result<ScenarioAction> {
+            RUTILE_ASSIGN_OR_RETURN(const std::size_t node, words.Node());
+            RUTILE_ASSIGN_OR_RETURN(const Duration ttl, words.Span());
+            return ScenarioDo([=, this]() -> Status {
+              if (!cluster_->is_up(node - 1)) return Failure(NameOf(node) + " is down");
+              const auto is_done = PauseScheduling(*cluster_->node(node - 1), ttl);
+              if (world_->RunUntil([&] { return *is_done; }, Patience())) return {};
+              return Failure(NameOf(node) + " cannot store the pause");
             });
           });
   const std::pair<const char*, StoreState> kOrders[] = {{"drain", StoreState::kDraining},

@@ -9,6 +9,7 @@
 
 #include "base/probe.h"
 #include "node/placement_group.h"
+#include "placement/scheduling_rules.h"
 
 namespace rutile::node {
 namespace {
@@ -338,7 +339,12 @@ void Balancer::Plan(const placement::State& state) {
   Mark(&drawn);
   LetGo(drawn);
   Welcome(drawn);
-  placement::Planner planner(drawn.picture, drawn.under_way);
+  const placement::SchedulingRules rules =
+      ReadSchedulingRules(state.values, parts_.clock.WallMillis());
+  placement::Planner::Limits limits;
+  limits.merges = rules.merge_limit.value_or(limits.merges);
+  placement::Planner planner(drawn.picture, drawn.under_way, limits);
+  for (const std::uint32_t region : FindPausedRegions(rules, drawn.regions)) planner.Pause(region);
   std::vector<Order> orders = planner.Heal();
   const auto more = std::back_inserter(orders);
   std::ranges::move(planner.SpreadOverZones(), more);

@@ -217,7 +217,7 @@ void Node::OpenUpkeep(const Environment& environment) {
                       .transfer_leadership = [this](RegionId region,
                                                     PeerId to) { TransferLeadership(region, to); },
                       .executor = *environment.executors.background,
-                      .clock = environment.clock,
+                      .clock = cluster_clock_,
                       .logger = environment.logger});
   load_ =
       std::make_unique<LoadWatch>(LoadWatch::Parts{.store = *store_,

@@ -3,6 +3,7 @@ rutile_library(placement
           placement_leader.cc placement_nodes.cc placement_version.cc planner.cc planner_ranges.cc route_table.cc
           settings.cc state.cc timestamp_oracle.cc timestamp_relay.cc told_regions.cc value_apply.cc
           value_commands.cc value_feed.cc value_watchers.cc values.cc wall_clocks.cc command_limits.cc value_budget.cc
+          scheduling_rules.cc
   DEPS base codec engine env store)
 
 rutile_test(placement
@@ -12,4 +13,5 @@ rutile_test(placement
           told_regions_test.cc
           value_apply_test.cc value_commands_test.cc value_feed_test.cc values_test.cc wall_clocks_test.cc
           command_limits_test.cc
+          scheduling_rules_test.cc
   DEPS placement)

@@ -69,7 +69,8 @@ Planner::Planner(const Picture& picture, const std::vector<Order>& under_way, Li
       limits_(limits),
       loads_(picture.stores.size()),
       is_ordered_(picture.regions.size()),
-      stays_(picture.regions.size()) {
+      stays_(picture.regions.size()),
+      is_paused_(picture.regions.size()) {
   const auto staying =
       static_cast<std::size_t>(std::ranges::count_if(picture.stores, [](const auto& store) {
         return store.state == DrawnState::kUp || store.state == DrawnState::kDraining;
@@ -325,6 +326,7 @@ std::vector<Order> Planner::SpreadOverZones() {
   std::size_t waiting = 0;
   for (const std::uint32_t i : maybe_crowded_) {
     if (waiting == kMostWaiting) break;
+    if (is_paused_[i] != 0) continue;
     const Picture::Region& region = picture_.regions[i];
     const std::size_t zones = Zones(region, Picture::kNoStore, Picture::kNoStore);
     if (zones >= std::min<std::size_t>(region.voters, zones_.size())) continue;
@@ -385,6 +387,7 @@ std::vector<Order> Planner::LargestToGive(double threshold) const {
     const Picture::Region& region = picture_.regions[i];
     if (is_ordered_[i] != 0 || stays_[i] != 0 || region.is_changing || region.voters < wanted_)
       continue;
+    if (is_paused_[i] != 0) continue;
     const double size = SizeOf(region);
     for (const StoreIndex from : region.replicas().first(region.voters)) {
       if (size <= best[from].size || size >= best[from].too_large) continue;
@@ -444,7 +447,7 @@ std::vector<Order> Planner::SpreadLeaders() {
     // One that is slow for a moment keeps what it leads.
     const DrawnState state = picture_.stores[from].state;
     const bool must_go = state == DrawnState::kDraining || state == DrawnState::kLeaving;
-    if (!must_go && !is_worth_it) continue;
+    if (!must_go && (!is_worth_it || is_paused_[i] != 0)) continue;
     const Order order{
         .kind = Kind::kLead, .region = static_cast<std::uint32_t>(i), .from = from, .to = to};
     Count(order);

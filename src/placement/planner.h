@@ -22,11 +22,17 @@ class Planner {
     // network have taken one of these, as fast as that may be. One region may be larger.
     double mib = 512;
     std::size_t transfers = 4;  // Of leaders from a store, in one call; more of thousands.
+    // Orders of one call of Merge. Merges share their flushes, and all stand still meanwhile.
+    std::size_t merges = 256;
   };
   // The picture outlives it.
   Planner(const Picture& picture, const std::vector<Order>& under_way, Limits limits);
   Planner(const Picture& picture, const std::vector<Order>& under_way)
       : Planner(picture, under_way, Limits()) {}
+
+  // Exempts a region from merging and from all balancing. It is still repaired, moved off stores
+  // that are drained or decommissioned, and scattered on request.
+  void Pause(std::uint32_t region) { is_paused_[region] = 1; }
 
   // Each counts what the ones before have ordered.
   //
@@ -118,6 +124,7 @@ class Planner {
   std::size_t wanted_ = 0;
   std::vector<char> is_ordered_;              // By region, as the next.
   std::vector<char> stays_;                   // Spreading would undo what brought it there.
+  std::vector<char> is_paused_;               // By region; see Pause.
   std::vector<std::uint32_t> maybe_wounded_;  // Regions, as the next.
   std::vector<std::uint32_t> maybe_crowded_;
   std::vector<StoreIndex> targets_;

@@ -9,8 +9,6 @@
 namespace rutile::placement {
 namespace {
 
-// In one pass. They share their flushes, and all stand still meanwhile.
-constexpr std::size_t kMostMerges = 256;
 // One of two has at most this part of what they may have together.
 constexpr std::uint32_t kSmallPart = 4;
 constexpr std::size_t kMostScattered = 1024;  // That wait or move, in one pass.
@@ -47,11 +45,12 @@ std::vector<Order> Planner::Merge(std::uint32_t most_mib) {
     const Picture::Region &source = picture_.regions[left], &target = picture_.regions[right];
     if (!source.may_merge || !target.may_merge || source.size_mib + target.size_mib > most_mib)
       continue;
+    if (is_paused_[left] != 0 || is_paused_[right] != 0) continue;
     if (std::min(source.size_mib, target.size_mib) > most_mib / kSmallPart) continue;
     // They are a pair in the next pass too, whatever is under way for them.
     ++next;
     stays_[left] = stays_[right] = 1;
-    if (orders.size() == kMostMerges || !IsAtRest(left) || !IsAtRest(right)) continue;
+    if (orders.size() == limits_.merges || !IsAtRest(left) || !IsAtRest(right)) continue;
     if (std::ranges::is_permutation(source.replicas(), target.replicas())) {
       orders.push_back({.kind = Order::Kind::kMerge, .region = left});
       is_ordered_[left] = is_ordered_[right] = 1;

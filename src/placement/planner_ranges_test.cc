@@ -66,5 +66,40 @@ TEST_F(PlannedMerges, TheSmallerOneMovesToTheOther) {
   EXPECT_EQ(orders[0].to, 2);
 }
 
+TEST_F(PlannedMerges, APausedRegionDoesNotMerge) {
+  Draw({0, 0, 0, 0});
+  Planner planner(picture_, {});
+  planner.Pause(1);
+  EXPECT_THAT(planner.Merge(kMostMib),
+              ElementsAre(Order{.kind = Order::Kind::kMerge, .region = 2}));
+}
+
+TEST_F(PlannedMerges, TheLimitBoundsThemAndZeroStopsThem) {
+  Draw({0, 0, 0, 0});
+  EXPECT_EQ(Planner(picture_, {}, {.merges = 1}).Merge(kMostMib).size(), 1U);
+  EXPECT_THAT(Planner(picture_, {}, {.merges = 0}).Merge(kMostMib), IsEmpty());
+}
+
+TEST_F(PlannedMerges, PausedRegionsAreNotBalancedButStillRepairedAndDrained) {
+  // All replicas are on three of the six stores, and two of those share a zone.
+  Draw(std::vector<std::uint32_t>(100, 256));
+  picture_.stores[1].zone = picture_.stores[0].zone;
+  const auto plan = [this](bool is_paused, std::vector<Order> (Planner::*step)()) {
+    Planner planner(picture_, {});
+    for (std::uint32_t i = 0; is_paused && i < picture_.regions.size(); ++i) planner.Pause(i);
+    return (planner.*step)().size();
+  };
+  for (const auto step :
+       {&Planner::SpreadOverZones, &Planner::SpreadReplicas, &Planner::SpreadLeaders}) {
+    EXPECT_GT(plan(false, step), 0U);
+    EXPECT_EQ(plan(true, step), 0U);
+  }
+  Picture::Store& leader = picture_.stores[picture_.regions.front().leading()];
+  leader.state = Picture::Store::State::kDraining;
+  EXPECT_GT(plan(true, &Planner::SpreadLeaders), 0U);
+  leader.state = Picture::Store::State::kDead;
+  EXPECT_GT(plan(true, &Planner::Heal), 0U);
+}
+
 }  // namespace
 }  // namespace rutile::placement
