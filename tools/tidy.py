@@ -33,8 +33,10 @@ LAYERS = {
     'node': BELOW_NODE,
     'rpc_seam': {'base', 'client'},
     'rpc_wire': {'base', 'env', 'client', 'proto', 'rpc_seam'},
+    'rpc_http': {'base', 'env', 'rpc_wire'},
     'rpc_services': {'base', 'codec', 'env', 'mvcc', 'txn', 'cop', 'store', 'kv', 'placement', 'proto', 'rpc_seam'},
-    'rpc': BELOW_NODE | {'access', 'client', 'cop', 'node', 'proto', 'rpc_seam', 'rpc_services', 'rpc_wire'},
+    'rpc': BELOW_NODE | {'access', 'client', 'cop', 'node', 'proto', 'rpc_http', 'rpc_seam', 'rpc_services',
+                         'rpc_wire'},
     'cmd': BELOW_NODE | {'access', 'backup', 'client', 'client_grpc', 'cop', 'node', 'proto', 'rpc', 'rpc_seam',
                          'rpc_services', 'rpc_wire', 'bench', 'sim'},
     'sim': BELOW_NODE | {'client', 'node', 'proto', 'rpc_services', 'testing', 'raft_testing', 'sim_oracle', 'sim_picture'},
@@ -48,19 +50,20 @@ IMPURE = re.compile(r'thread|mutex|shared_mutex|atomic|future|condition_variable
                     r'|cstdio|fstream|iostream|filesystem|random|sys/.*|unistd\.h|fcntl\.h|grpc.*|google/.*'
                     r'|rocksdb/.*|spdlog/.*|fmt/.*|base/mutex\.h|proto/.*')
 HEAVY = re.compile(r'iostream|regex|filesystem|future|ranges|fstream')
-FOREIGN = re.compile(r'(grpc|grpcpp|google|rocksdb|spdlog|fmt|CLI|toml\+\+|nlohmann|httplib|prometheus)[/.].*')
+FOREIGN = re.compile(r'(grpc|grpcpp|google|rocksdb|spdlog|fmt|CLI|toml\+\+|nlohmann|boost|prometheus)[/.].*')
 DOUBLE = re.compile(r'env/sim/.*|.*testing[/.].*')
 
 # Where the machine is touched for real, or another's library is wrapped that touches it. All else
 # runs in the simulated world too, where one seed must give one run.
 REAL = ('src/env/posix/', 'src/rpc/', 'src/rpc/wire/', 'src/cmd/', 'src/engine/rocks/', 'src/backup/', 'bench/',
-        'tests/', 'fuzz/')
+        'src/rpc/http/', 'tests/', 'fuzz/')
 MACHINE = re.compile(r'thread|future|condition_variable|semaphore|latch|barrier|stop_token|random|ctime|time\.h'
                      r'|fstream|filesystem|csignal|signal\.h|sys/.*|unistd\.h|fcntl\.h|poll\.h|dirent\.h|pthread\.h'
                      r'|sched\.h|netdb\.h|netinet/.*|arpa/.*|net/.*')
 MACHINE_ALLOWED = REAL + ('src/base/mutex.h', 'src/testing/', 'fuzz/')
 # Rooms of their own inside another, by how their paths begin.
-INNER_ROOMS = {'src/client/client.': 'client_grpc', 'src/rpc/seam/': 'rpc_seam', 'src/rpc/services/': 'rpc_services', 'src/rpc/wire/': 'rpc_wire'}
+INNER_ROOMS = {'src/client/client.': 'client_grpc', 'src/rpc/seam/': 'rpc_seam', 'src/rpc/services/': 'rpc_services', 'src/rpc/wire/': 'rpc_wire',
+               'src/rpc/http/': 'rpc_http'}
 
 
 class Rule(NamedTuple):
@@ -100,6 +103,8 @@ BANNED = (
     Rule('console', r'\bstd::(cout|cerr|clog|endl)\b|\bf?printf\(', 'use RUTILE_LOG, or return it',
          ('src/cmd/', 'bench/', 'tests/', 'fuzz/', 'src/base/check.cc'), tests=False),
     Rule('simulated', r'(?i)\bif \(.*(simulat|is_sim\b)', 'the code must not know where it runs', ('sim/', 'src/env/sim/')),
+    Rule('json', r'(?<!\])(\.|->)dump\(|\b[Jj]son::parse\(', 'use DumpJson or ParseJson (base/json.h)',
+         ('src/base/json.h',), tests=False),
     Rule('namespace', r'\busing namespace (?!std::\w*literals\b)', 'name what you use'),
     Rule('unfinished', r'\b(TODO|FIXME|XXX|HACK)\b', 'finish it'),
 )

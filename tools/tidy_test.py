@@ -94,6 +94,7 @@ class TidyTest(unittest.TestCase):
         'environment': ('const char* home = std::getenv("HOME");', 'as an option'),
         'console': ('std::cout << 1;', 'RUTILE_LOG'),
         'simulated': ('if (env.IsSimulated()) Skip();', 'must not know'),
+        'json': ('json.dump(2);', 'use DumpJson'),
         'namespace': ('using namespace std;', 'name what you use'),
         'unfinished': ('// TODO: the rest', 'finish it'),
     }

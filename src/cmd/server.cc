@@ -39,8 +39,8 @@
 #include "rpc/membership_calls.h"
 #include "rpc/node_metrics.h"
 #include "rpc/node_service.h"
+#include "rpc/pd_routes.h"
 #include "rpc/peer_transport.h"
-#include "rpc/plain_http.h"
 #include "rpc/services/batch_service.h"
 #include "rpc/services/import_service.h"
 #include "rpc/services/methods.h"
@@ -278,7 +278,6 @@ class Server::Parts {
   posix::ThreadExecutor background_executor_{"background", kBackgroundNice};
   posix::ThreadExecutor reads_executor_{"reads"};  // Long ones.
   const Threads query_executors_ = NewQueryThreads(options_.processors);
-  posix::ThreadExecutor routes_executor_{"routes"};      // Plain HTTP on the clients' port.
   posix::ThreadExecutor operator_executor_{"operator"};  // Settings, and what else they change.
 
   // While it starts and while it stops, a node does not wait for space; nor does it fail for want
@@ -292,7 +291,7 @@ class Server::Parts {
   std::unique_ptr<rpc::StoreService> store_calls_;
   std::unique_ptr<rpc::BatchService> batch_;
   std::unique_ptr<rpc::ImportService> imports_;
-  std::unique_ptr<rpc::PlainHttp> plain_http_;
+  std::unique_ptr<rpc::HttpServer> plain_http_;  // On the clients' port.
   std::unique_ptr<rpc::PlacementService> placement_;
   std::unique_ptr<rpc::NodeService> status_;
   std::unique_ptr<rpc::Server> server_;
@@ -647,8 +646,11 @@ Status Server::Parts::Listen(const Process& process) {
   server.guard = guard_.get();
   server.slow = &slow_;
   server.unsupported = &unsupported_;
-  plain_http_ = std::make_unique<rpc::PlainHttp>(*node_, *guard_, routes_executor_,
-                                                 /*is_encrypted=*/certificates_ != nullptr);
+  plain_http_ = std::make_unique<rpc::HttpServer>(rpc::NewPdService(
+      *node_, {.is_encrypted = certificates_ != nullptr,
+               .is_guarded = [this] { return guard_->mode() == rpc::AccessControl::kOn; },
+               .guard = guard_.get(),
+               .connect = ClientConnect()}));
   server.http = plain_http_.get();
   server.max_connections = file_shares_.connections;
   server.log = [this](std::string_view line) { RUTILE_LOG(logger_, kWarn, line); };
@@ -667,7 +669,8 @@ Status Server::Parts::ListenForStatus() {
   const rpc::HttpExtras extras{
       .is_guarded = [this] { return guard_->mode() == rpc::AccessControl::kOn; },
       .profiles = {{"profile", std::bind_front(TakeProfile, Profile::Of::kProcessor, is_serving)},
-                   {"heap", std::bind_front(TakeProfile, Profile::Of::kHeap, is_serving)}}};
+                   {"heap", std::bind_front(TakeProfile, Profile::Of::kHeap, is_serving)}},
+      .connect = ClientConnect()};
   RUTILE_ASSIGN_OR_RETURN(
       http_, rpc::HttpStatusServer::Start(
                  options_.status_listen, *node_, is_serving, [this] { return RenderMetrics(); },
@@ -749,7 +752,6 @@ void Server::Parts::StopExecutors() {
   background_executor_.Shutdown();
   reads_executor_.Shutdown();
   for (const auto& executor : query_executors_) executor->Shutdown();
-  routes_executor_.Shutdown();
   for (const auto& loop : region_loops_) loop->Shutdown();
   bulk_loop_.Shutdown();
   for (const auto& loop : client_loops_) loop->Shutdown();
@@ -761,7 +763,7 @@ void Server::Parts::Stop() {
   if (garbage_ != nullptr) garbage_->Stop();
   Drain();
   http_.reset();
-  routes_executor_.Shutdown();
+  plain_http_->Stop();
   server_->Stop(kGraceTime);
   node_->Stop();
   hurry_ = true;

@@ -19,11 +19,20 @@ if(NOT PROJECT_IS_TOP_LEVEL)  # The rest is for nodes.
   return()
 endif()
 
-find_library(HTTPLIB cpp-httplib REQUIRED)
-# What Debian's library was built with: its header must be read the same way.
-set_source_files_properties(http_status.cc http_status_test.cc pd_fixed_routes.cc pd_routes.cc
-  pd_routes_test.cc plain_http.cc PROPERTIES COMPILE_DEFINITIONS
-  "CPPHTTPLIB_OPENSSL_SUPPORT;CPPHTTPLIB_ZLIB_SUPPORT;CPPHTTPLIB_BROTLI_SUPPORT")
+find_package(Boost 1.81 CONFIG REQUIRED)  # Only the header-only parser of Beast.
+
+# The HTTP stack of both ports. It knows no routes.
+rutile_library(rpc_http
+  SOURCES http/content_coding.cc http/http1_codec.cc http/http1_connection.cc http/message.cc http/router.cc
+          http/server.cc http/worker_pool.cc
+  DEPS base env rpc_wire
+  LIBS Boost::headers nlohmann_json::nlohmann_json ZLIB::ZLIB)
+set_source_files_properties(http/http1_codec.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+
+rutile_test(http
+  SOURCES http/http1_codec_test.cc http/router_test.cc http/server_test.cc
+  DEPS base env rpc_http
+  LIBS ZLIB::ZLIB)
 
 # What a call means. Knows no wire, no threads and no clock but what it is given: simulated nodes have
 # these services too.
@@ -42,11 +51,13 @@ rutile_library(rpc_services
 rutile_library(rpc
   SOURCES access_calls.cc backup_calls.cc guard.cc
           cluster_page.cc connection_limit.cc forwarder.cc garbage_report.cc h2_server.cc health.cc http_status.cc listener.cc
-          membership_calls.cc node_changes.cc node_metrics.cc node_service.cc page_frame.cc pd_fixed_routes.cc pd_json.cc
-          pd_routes.cc peer_transport.cc plain_http.cc server_connection.cc split_calls.cc status_page.cc
-          element_count.cc
-  DEPS base codec env crypto pairs raft wal engine store kv placement client access node proto rpc_seam rpc_services rpc_wire
-  LIBS ${HTTPLIB} Nghttp2::nghttp2 nlohmann_json::nlohmann_json)
+          membership_calls.cc node_changes.cc node_metrics.cc node_service.cc page_frame.cc pd_api.cc pd_json.cc
+          pd_routes.cc peer_transport.cc h2_http_exchange.cc server_connection.cc split_calls.cc status_page.cc
+          pd_keyspace_routes.cc pd_node_routes.cc pd_region_routes.cc pd_requests.cc pd_resolved_ts_routes.cc
+          pd_rule_routes.cc element_count.cc
+  DEPS base codec env crypto pairs raft wal engine store kv placement client access node proto rpc_http rpc_seam rpc_services
+       rpc_wire
+  LIBS Nghttp2::nghttp2 nlohmann_json::nlohmann_json)
 
 rutile_test(rpc
   SOURCES api_version_test.cc batch_service_test.cc connection_limit_test.cc dead_transaction_test.cc
@@ -54,9 +65,8 @@ rutile_test(rpc
           keyspace_calls_test.cc meta_storage_calls_test.cc pd_routes_test.cc placement_service_test.cc safe_point_calls_test.cc
           shared_lock_test.cc store_service_test.cc tso_stream_test.cc txn_assertion_test.cc
           txn_context_test.cc txn_errors_test.cc txn_flashback_test.cc txn_flush_test.cc txn_old_reads_test.cc
-          txn_service_test.cc txn_store_calls_test.cc unsupported_calls_test.cc
-  DEPS base env engine client node placement proto rpc
-  LIBS ${HTTPLIB})
+          txn_service_test.cc txn_store_calls_test.cc unsupported_calls_test.cc pd_requests_test.cc
+  DEPS base env engine client node placement proto rpc)
 
 # Queries in a simulated world.
 rutile_test(queries

@@ -7,6 +7,7 @@
 #include <string>
 
 #include "base/status.h"
+#include "client/channel.h"
 #include "node/node.h"
 
 namespace rutile::rpc {
@@ -18,6 +19,7 @@ struct HttpExtras {
 
   std::function<bool()> is_guarded = [] { return false; };  // Access control is on.
   std::map<std::string, Profile> profiles = {};             // By name.
+  client::Connect connect = {};                             // See PdApiOptions.
 };
 
 // The state of a node over HTTP, for people and monitors; docs/operations/status.md:
@@ -27,13 +29,13 @@ struct HttpExtras {
 //   /status   as JSON
 //   /metrics  numbers in Prometheus' text format
 //   /cluster  all nodes, and what is being moved, as JSON
-//   /pd/...   what tools ask of TiKV's placement driver (AddPdRoutes)
+//   /pd/...   what tools ask of TiKV's placement driver (NewPdService)
 //   /config   settings that clients of TiKV look for: storage.api-version, storage.enable-ttl
 //   /debug/pprof/NAME?seconds=N  a profile
 //   /livez    200: the process answers
 //   /readyz   200 while it serves clients, else 503
 //
-// A few threads that sleep until somebody asks.
+// It listens for an HttpServer, the same stack that serves HTTP on the clients' port.
 class HttpStatusServer {
  public:
   // Listens on `listen`, "host:port"; port 0 takes any that is free. `node` outlives the

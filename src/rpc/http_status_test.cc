@@ -3,7 +3,6 @@
 #include <arpa/inet.h>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
-#include <httplib.h>
 #include <netinet/in.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -13,6 +12,7 @@
 
 #include "proto/rutile/node.pb.h"
 #include "rpc/cluster_page.h"
+#include "rpc/http/testing.h"
 #include "rpc/node_metrics.h"
 #include "rpc/node_service.h"
 #include "rpc/node_testing.h"
@@ -41,10 +41,11 @@ class HttpStatusTest : public ::testing::Test {
     std::string type = {};
   };
   static Answer Get(const HttpStatusServer& server, const std::string& path) {
-    httplib::Client client("127.0.0.1", server.port());
-    const httplib::Result result = client.Get(path);
-    if (!result) return {};
-    return {result->status, result->body, result->get_header_value("Content-Type")};
+    const TestHttpReply reply =
+        TestHttpClient::Connect(server.port()).Exchange(TestHttpClient::Request("GET", path));
+    constexpr std::string_view kType = "Content-Type: ";
+    const std::string type = reply.head.substr(reply.head.find(kType) + kType.size());
+    return {reply.status, reply.body, type.substr(0, type.find('\r'))};
   }
 
   LocalNet net_;

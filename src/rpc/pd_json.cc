@@ -9,6 +9,9 @@
 #include <optional>
 #include <utility>
 
+#include "base/json.h"
+#include "crypto/digest.h"
+#include "proto/keyspacepb.pb.h"
 #include "proto/metapb.pb.h"
 #include "rpc/services/convert.h"
 
@@ -138,11 +141,11 @@ std::string PdHealth(const std::string& scheme, const std::vector<placement::Mem
                     {"client_urls", {scheme + "://" + member.address}},
                     {"health", is_heard}});
   }
-  return json.dump();
+  return DumpJson(json);
 }
 
 std::string PdMember(const std::string& scheme, const placement::Member& member) {
-  return MemberJson(scheme, member).dump();
+  return DumpJson(MemberJson(scheme, member));
 }
 
 std::string PdMembers(const std::string& scheme, const Placement& placement) {
@@ -155,7 +158,7 @@ std::string PdMembers(const std::string& scheme, const Placement& placement) {
     json["leader"] = MemberJson(scheme, *leader);
     json["etcd_leader"] = json["leader"];
   }
-  return json.dump();
+  return DumpJson(json);
 }
 
 std::string PdStores(const node::DrawnCluster& drawn, const std::vector<StoreStatus>& stores,
@@ -168,22 +171,22 @@ std::string PdStores(const node::DrawnCluster& drawn, const std::vector<StoreSta
     json["stores"].push_back(StoreJson(drawn, store, now_ms));
   }
   json["count"] = json["stores"].size();
-  return json.dump();
+  return DumpJson(json);
 }
 
 std::string PdStore(const node::DrawnCluster& drawn, const StoreStatus& store,
                     std::uint64_t now_ms) {
-  return StoreJson(drawn, store, now_ms).dump();
+  return DumpJson(StoreJson(drawn, store, now_ms));
 }
 
 std::string PdRegion(const Placement& placement, const Route& route) {
-  return RegionJson(placement, route).dump();
+  return DumpJson(RegionJson(placement, route));
 }
 
 std::string PdRegions(const Placement& placement, const std::vector<Route>& routes) {
   Json json = {{"count", routes.size()}, {"regions", Json::array()}};
   for (const Route& route : routes) json["regions"].push_back(RegionJson(placement, route));
-  return json.dump();
+  return DumpJson(json);
 }
 
 std::string PdRegionStats(const Placement& placement, const std::vector<Route>& routes) {
@@ -201,15 +204,14 @@ std::string PdRegionStats(const Placement& placement, const std::vector<Route>& 
     ++leaders[ToString(route.leader->store)];
     leader_mib[ToString(route.leader->store)] += size;
   }
-  return Json{{"count", routes.size()},
-              {"empty_count", empty},
-              {"storage_size", mib},
-              {"storage_keys", 0},
-              {"store_leader_count", leaders},
-              {"store_peer_count", peers},
-              {"store_leader_size", leader_mib},
-              {"store_peer_size", peer_mib}}
-      .dump();
+  return DumpJson(Json{{"count", routes.size()},
+                       {"empty_count", empty},
+                       {"storage_size", mib},
+                       {"storage_keys", 0},
+                       {"store_leader_count", leaders},
+                       {"store_peer_count", peers},
+                       {"store_leader_size", leader_mib},
+                       {"store_peer_size", peer_mib}});
 }
 
 std::string PdSchedulers(const std::vector<StoreStatus>& stores) {
@@ -217,7 +219,7 @@ std::string PdSchedulers(const std::vector<StoreStatus>& stores) {
   const bool any = std::ranges::any_of(
       stores, [](const StoreStatus& store) { return store.state == StoreState::kDraining; });
   if (any) json.push_back(kEvictLeader);
-  return json.dump();
+  return DumpJson(json);
 }
 
 std::string PdEvictedStores(const std::vector<StoreStatus>& stores) {
@@ -226,23 +228,59 @@ std::string PdEvictedStores(const std::vector<StoreStatus>& stores) {
     if (store.state != StoreState::kDraining) continue;
     ranges[ToString(store.info.id)] = {{{"start-key", ""}, {"end-key", ""}}};
   }
-  return Json{{"store-id-ranges", std::move(ranges)}}.dump();
+  return DumpJson(Json{{"store-id-ranges", std::move(ranges)}});
 }
 
-std::string PdText(std::string_view text) {
-  // It may quote a request, which need not be UTF-8.
-  return Json(text).dump(-1, ' ', false, Json::error_handler_t::replace);
+std::string PdLabelRules(const placement::SchedulingRules& rules, std::uint64_t now_ms) {
+  Json json = Json::array();
+  for (const auto& [id, pause] : rules.pauses) {
+    const std::uint64_t left_ms = pause.expires_at_ms - std::min(pause.expires_at_ms, now_ms);
+    const Json label = {
+        {"key", "schedule"}, {"value", "deny"}, {"ttl", std::to_string(left_ms) + "ms"}};
+    Json ranges = Json::array();
+    for (const KeyRange& range : pause.ranges) {
+      ranges.push_back(
+          {{"start_key", crypto::ToHex(range.lower)}, {"end_key", crypto::ToHex(range.upper)}});
+    }
+    json.push_back({{"id", id},
+                    {"index", pause.index},
+                    {"labels", Json::array({label})},
+                    {"rule_type", "key-range"},
+                    {"data", std::move(ranges)}});
+  }
+  return DumpJson(json);
 }
 
-bool IsShallowJson(std::string_view text) {
-  constexpr int kDeepest = 32;
-  int deepest = 0;
-  const auto look = [&deepest](int depth, nlohmann::json::parse_event_t, const nlohmann::json&) {
-    deepest = std::max(deepest, depth);
-    return true;
-  };
-  return !nlohmann::json::parse(text, look, /*allow_exceptions=*/false).is_discarded() &&
-         deepest <= kDeepest;
+std::string PdRuleGroup(const placement::SchedulingRules& rules, const std::string& id) {
+  const auto group = rules.groups.find(id);
+  if (group == rules.groups.end()) return "{}";
+  return DumpJson(
+      Json{{"id", id}, {"index", group->second.index}, {"override", group->second.overrides}});
+}
+
+std::string PdScheduleConfig(const placement::SchedulingRules& rules) {
+  const std::uint64_t limit = rules.merge_limit.value_or(placement::Planner::Limits().merges);
+  return DumpJson(Json{{"merge-schedule-limit", limit}});
+}
+
+std::string PdKeyspace(const placement::Keyspace& keyspace) {
+  const auto state = static_cast<keyspacepb::KeyspaceState>(keyspace.state);
+  return DumpJson(Json{{"id", keyspace.id},
+                       {"name", keyspace.name},
+                       {"state", keyspacepb::KeyspaceState_Name(state)},
+                       {"created_at", keyspace.created_at},
+                       {"state_changed_at", keyspace.state_changed_at},
+                       {"config", keyspace.config}});
+}
+
+std::string PdMinResolvedTs(std::uint64_t min, const std::map<StoreId, std::uint64_t>* stores) {
+  nlohmann::json by_store;
+  if (stores != nullptr) {
+    for (const auto& [id, timestamp] : *stores) by_store[ToString(id)] = timestamp;
+  }
+  return DumpJson(nlohmann::json{{"min_resolved_ts", min},
+                                 {"is_real_time", true},
+                                 {"stores_min_resolved_ts", std::move(by_store)}});
 }
 
 }  // namespace rutile::rpc

@@ -1,12 +1,13 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <string>
-#include <string_view>
 #include <vector>
 
 #include "node/drawn_cluster.h"
 #include "placement/placement.h"
+#include "placement/scheduling_rules.h"
 
 namespace rutile::rpc {
 
@@ -35,10 +36,14 @@ std::string PdRegionStats(const placement::Placement& placement,
 std::string PdSchedulers(const std::vector<placement::StoreStatus>& stores);
 std::string PdEvictedStores(const std::vector<placement::StoreStatus>& stores);
 
-// A text, as most answers to changes are.
-std::string PdText(std::string_view text);
+// Each pause is shown as a label rule whose TTL is the time that it has left at `now_ms`.
+std::string PdLabelRules(const placement::SchedulingRules& rules, std::uint64_t now_ms);
+// An unknown group is shown as an empty object.
+std::string PdRuleGroup(const placement::SchedulingRules& rules, const std::string& id);
+std::string PdScheduleConfig(const placement::SchedulingRules& rules);
 
-// Whether it is JSON that can be worked with: copying a value takes a frame of the stack a level.
-bool IsShallowJson(std::string_view text);
+std::string PdKeyspace(const placement::Keyspace& keyspace);
+// `stores` is null if the request had no scope.
+std::string PdMinResolvedTs(std::uint64_t min, const std::map<StoreId, std::uint64_t>* stores);
 
 }  // namespace rutile::rpc

@@ -1,22 +1,20 @@
 #pragma once
 
-#include <functional>
-#include <memory>
-
 #include "node/node.h"
-
-namespace httplib {
-class Server;
-}
+#include "rpc/http/server.h"
+#include "rpc/pd_api.h"
 
 namespace rutile::rpc {
 
-// What tools ask of TiKV's placement driver over HTTP: who the members and stores are, where
-// regions lie, and that a store is to lead nothing or to be emptied. docs/operations/nodes.md.
-//
-// Where connections are encrypted or `is_guarded` says so, changes are refused: over HTTP nobody
-// shows who he is. What is returned lives as long as the server.
-std::shared_ptr<void> AddPdRoutes(httplib::Server& server, node::Node& node, bool is_encrypted,
-                                  std::function<bool()> is_guarded);
+// Returns the part of PD's HTTP API that Rutile serves; docs/operations/nodes.md lists the routes.
+// With `options.guard`, every request must come from a known user. `node` outlives the service.
+HttpService NewPdService(node::Node& node, const PdApiOptions& options);
+
+// These add one group of routes each. NewPdService calls all of them.
+void AddPdNodeRoutes(PdApi& api, node::Node& node);
+void AddPdRegionRoutes(PdApi& api, const placement::Placement& placement);
+void AddPdRuleRoutes(PdApi& api, node::Node& node);
+void AddPdKeyspaceRoutes(PdApi& api, node::Node& node);
+void AddPdResolvedTsRoutes(PdApi& api, node::Node& node);
 
 }  // namespace rutile::rpc

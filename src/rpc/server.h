@@ -14,7 +14,7 @@
 namespace rutile::rpc {
 
 class Guard;
-class PlainHttp;
+class HttpServer;
 class ServerMetrics;
 class SlowRequests;
 class UnsupportedCalls;
@@ -67,7 +67,8 @@ struct ServerOptions {
   Guard* guard = nullptr;
   SlowRequests* slow = nullptr;
   UnsupportedCalls* unsupported = nullptr;
-  PlainHttp* http = nullptr;  // Answers requests that are no calls of gRPC.
+  // Answers the requests that are not gRPC calls. Stop it before this server is destroyed.
+  HttpServer* http = nullptr;
 };
 
 // A server that is listening.

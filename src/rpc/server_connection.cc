@@ -13,7 +13,8 @@
 #include "env/posix/posix_clock.h"
 #include "rpc/element_count.h"
 #include "rpc/guard.h"
-#include "rpc/plain_http.h"
+#include "rpc/h2_http_exchange.h"
+#include "rpc/http/server.h"
 #include "rpc/services/slow_requests.h"
 #include "rpc/services/unsupported_calls.h"
 #include "rpc/wire/grpc_framing.h"
@@ -255,10 +256,12 @@ class ServerStream final : public H2Stream {
       is_readable_ = CanUnfold(value);
     } else if (name == "tikv-forwarded-host" || name == "pd-forwarded-host") {
       meant_for_ = value;
-    } else if (name == kAuthorization && value.starts_with(kBearer)) {
-      credentials_.token = value.substr(kBearer.size());
+    } else if (name == kAuthorization) {
+      credentials_.token = BearerToken(value);
     } else if (name == kOnBehalfOf) {
       credentials_.on_behalf_of = value;
+    } else if (H2HttpExchange::NeedsHeader(name)) {
+      http_headers_[std::string(name)] = value;
     }
   }
 
@@ -273,8 +276,7 @@ class ServerStream final : public H2Stream {
     known_ = true;
     // Over TLS most clients of plain HTTP speak version 2.
     if (!is_grpc_ && shared_.options.http != nullptr && !connection_.is_for_nodes()) {
-      http_body_.emplace();
-      return;
+      return BeginHttp();
     }
     if (!is_post_ || !is_grpc_) {
       refused_ = true;
@@ -314,8 +316,8 @@ class ServerStream final : public H2Stream {
                                  forwarded_);
   }
   bool TakeRaw(std::string_view bytes) override {
-    if (http_body_) {
-      if (http_body_->size() <= PlainHttp::kMaxRequestBytes) http_body_->append(bytes);
+    if (http_ != nullptr) {
+      http_->AppendBody(bytes);
       return true;
     }
     if (forwarded_ == nullptr) return false;
@@ -323,16 +325,14 @@ class ServerStream final : public H2Stream {
     return true;
   }
 
-  void AskHttp() {
-    if (http_body_->size() > PlainHttp::kMaxRequestBytes) return RefuseAsHttp(413);
-    connection_.AskHttp(PlainHttp::Compose(is_post_ ? "POST" : other_method_, path_,
-                                           credentials_.token, *http_body_),
-                        [weak = weak_from_this()](const std::string& answer) {
-                          const auto [status, body] = PlainHttp::TakeApart(answer);
-                          if (const auto stream = weak.lock()) {
-                            stream->AnswerAsHttp(status, std::string(body));
-                          }
-                        });
+  void BeginHttp() {
+    HttpRequest request{.method = is_post_ ? "POST" : other_method_,
+                        .target = path_,
+                        .headers = std::move(http_headers_),
+                        .peer = connection_.peer(),
+                        .certificate = connection_.certified_name()};
+    request.headers.emplace(kAuthorization, std::string(kBearer) + credentials_.token);
+    http_ = std::make_unique<H2HttpExchange>(connection_, *this, std::move(request));
   }
 
   void OpenStreamOf(const Methods::Stream& method) {
@@ -442,7 +442,7 @@ class ServerStream final : public H2Stream {
   }
 
   void OnEnd() override {
-    if (http_body_) return AskHttp();
+    if (http_ != nullptr) return http_->Finish();
     if (forwarded_ != nullptr) return forwarded_->End();
     if (stream_ != nullptr) return stream_->handler->OnHalfClosed();
     if (!has_request_ && !refused_) {
@@ -467,6 +467,7 @@ class ServerStream final : public H2Stream {
     if (forwarded_ != nullptr) forwarded_->Reset();
     if (unary_ != nullptr) unary_->Close();
     if (stream_ != nullptr) CloseStream(lost);
+    http_.reset();
     put_off_charge_.Reset();
   }
 
@@ -491,7 +492,7 @@ class ServerStream final : public H2Stream {
   Duration timeout_ = {};  // 0: none was given.
   bool is_post_ = false;
   std::string other_method_;
-  std::optional<std::string> http_body_;  // Nothing: it is a call of gRPC.
+  decltype(HttpRequest::headers) http_headers_;
   bool is_grpc_ = false;
   bool is_readable_ = true;   // Not compressed, or in a way that we know.
   bool known_ = false;        // The headers have been dealt with.
@@ -506,6 +507,7 @@ class ServerStream final : public H2Stream {
   std::shared_ptr<UnaryCall> unary_;
   std::unique_ptr<OpenStream> stream_;
   std::shared_ptr<ForwardedCall> forwarded_;
+  std::unique_ptr<H2HttpExchange> http_;
 };
 
 ServerConnection::ServerConnection(ServerShared& shared, Forwarder& forwarder,
@@ -534,25 +536,12 @@ void ServerConnection::Begin(int fd, std::string peer) {
   });
 }
 
-void ServerConnection::AskHttp(std::string request, UniqueFunction<void(std::string)> take) {
-  shared_.options.http->Answer(
-      std::move(request), {.peer = peer(), .certificate = certified_name()},
-      [&loop = loop(), take = std::move(take)](std::string answer) mutable {
-        loop.Post([take = std::move(take), answer = std::move(answer)]() mutable {
-          take(std::move(answer));
-        });
-      });
-}
-
-void ServerConnection::OnHttp1(std::string_view bytes) {
-  if (has_http1_request_) return;
-  if (is_for_nodes()) return Close(Status());
-  http1_request_.append(bytes);
-  if (!PlainHttp::CanBeAnswered(http1_request_)) return;
-  has_http1_request_ = true;
-  AskHttp(std::move(http1_request_), [weak = weak_from_this()](std::string answer) {
-    if (const auto connection = weak.lock()) connection->AnswerHttp1(std::move(answer));
-  });
+void ServerConnection::OnHttp1(AcceptedSocket socket) {
+  if (is_for_nodes()) return H2Connection::OnHttp1(std::move(socket));
+  is_released_ = true;
+  std::shared_ptr<ConnectionLimit> reservation(&shared_.connections,
+                                               [](ConnectionLimit* limit) { limit->Leave(); });
+  shared_.options.http->Adopt(std::move(socket), std::move(reservation));
 }
 
 void ServerConnection::StopCalls(bool abandon) {
@@ -587,7 +576,7 @@ std::shared_ptr<H2Stream> ServerConnection::OnStream() {
 }
 
 void ServerConnection::OnLost(const Status& /*why*/) {
-  shared_.connections.Leave();
+  if (!is_released_) shared_.connections.Leave();
   lost_(std::static_pointer_cast<ServerConnection>(shared_from_this()));
 }
 

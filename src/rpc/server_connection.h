@@ -86,9 +86,6 @@ class ServerConnection final : public H2Connection {
   // Only nodes are served here: clients have taken all the room there is for them.
   bool is_for_nodes() const { return room_ == ConnectionLimit::Room::kForNodes; }
 
-  // Has a request of plain HTTP answered. `take` runs on the loop.
-  void AskHttp(std::string request, UniqueFunction<void(std::string)> take);
-
   // Whether a further call is carried out now. Not while a lot of answers wait for this client:
   // nobody knows how large the next one is.
   bool HasRoom() const;
@@ -100,7 +97,7 @@ class ServerConnection final : public H2Connection {
 
  private:
   std::shared_ptr<H2Stream> OnStream() override;
-  void OnHttp1(std::string_view bytes) override;
+  void OnHttp1(AcceptedSocket socket) override;
   void OnFlushed() override;
   void OnLost(const Status& why) override;
 
@@ -110,8 +107,8 @@ class ServerConnection final : public H2Connection {
   const Lost lost_;
   const std::shared_ptr<RequestMemory> request_memory_;
   std::deque<std::weak_ptr<ServerStream>> put_off_;
-  std::string http1_request_;  // So far.
-  bool has_http1_request_ = false;
+  // The socket has moved to the HTTP server, together with its place in the connection limit.
+  bool is_released_ = false;
 };
 
 }  // namespace rutile::rpc

@@ -166,6 +166,25 @@ void ScatterRegions(const Scatter& scatter, const pdpb::ScatterRegionRequest& re
   });
 }
 
+// Names the replica move that is under way, if there is one. Splits and the leader transfers of a
+// scatter are complete when their calls return.
+void DescribeOperator(const placement::Placement& placement, RegionId region,
+                      pdpb::GetOperatorResponse* response) {
+  const std::shared_ptr<const placement::State> state = placement.View();
+  const auto move = state->moves.find(region);
+  if (move == state->moves.end()) return;
+  response->set_status(pdpb::RUNNING);
+  response->set_kind("region");
+  if (move->second.kind == placement::Order::Kind::kAdd) {
+    response->set_desc("add-peer");
+  } else if (move->second.kind == placement::Order::Kind::kRemove) {
+    response->set_desc("remove-peer");
+  } else {
+    // Clients wait for an operator with the first name.
+    response->set_desc(placement.ToScatter().contains(region) ? "scatter-region" : "move-peer");
+  }
+}
+
 }  // namespace
 
 void RegisterSplitCalls(placement::Placement& placement,
@@ -217,7 +236,6 @@ void RegisterSplitCalls(placement::Placement& placement,
       [scatter](const auto& request, auto* response, Done done) {
         ScatterRegions(scatter, request, response, std::move(done));
       });
-  // Whoever asked for something has had the answer when it was done.
   HandlePlacementCall<pdpb::GetOperatorRequest, pdpb::GetOperatorResponse>(
       methods, cluster, service + "GetOperator",
       [&placement](const auto& request, auto* response, Done done) {
@@ -225,6 +243,8 @@ void RegisterSplitCalls(placement::Placement& placement,
         if (!placement.FindRoute(RegionId(request.region_id()))) {
           SetHeaderError(pdpb::REGION_NOT_FOUND,
                          "there is no region " + std::to_string(request.region_id()), response);
+        } else {
+          DescribeOperator(placement, RegionId(request.region_id()), response);
         }
         done();
       });

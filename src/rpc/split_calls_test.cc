@@ -8,6 +8,7 @@
 
 #include "proto/pdpb.pb.h"
 #include "rpc/node_testing.h"
+#include "rpc/pd_api.h"
 #include "rpc/services/placement_service.h"
 #include "rpc/services/store_service.h"
 
@@ -128,6 +129,21 @@ TEST_F(SplitCallsTest, ScatteredRegionsNeedNoWaiting) {
   ask.set_region_id(4711);
   const auto unknown = Call<pdpb::GetOperatorResponse>("GetOperator", ask);
   EXPECT_EQ(unknown.header().error().type(), pdpb::REGION_NOT_FOUND);
+}
+
+TEST_F(SplitCallsTest, AMoveThatIsUnderWayIsARunningOperator) {
+  const RegionId region = node_.placement().FindRoute("")->region.id;
+  // The balancer ends a move once it has seen that the region no longer needs it. This one stays,
+  // because the store that is to get the replica is a member but never answers.
+  const placement::StoreInfo other{.id = StoreId(2), .name = "n2", .address = "127.0.0.1:20161"};
+  ASSERT_TRUE(AwaitCommand(node_.placement(), placement::PutStore{other}).ok());
+  const placement::Move move{.from = StoreId(1), .to = other.id};
+  ASSERT_TRUE(AwaitCommand(node_.placement(), placement::BeginMove{region, move}).ok());
+  pdpb::GetOperatorRequest ask;
+  ask.set_region_id(region.value());
+  const auto answer = Call<pdpb::GetOperatorResponse>("GetOperator", ask);
+  EXPECT_EQ(answer.status(), pdpb::RUNNING);
+  EXPECT_EQ(answer.desc(), "move-peer");
 }
 
 }  // namespace

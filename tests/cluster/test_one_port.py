@@ -31,16 +31,17 @@ class OnePort(TlsTest):
         node = self.serving()
         self.assert_ok(run('put', 'k', 'v', at=node.address))
         self.assertEqual(json.loads(page(node.port, '/pd/api/v1/status'))['kernel_type'], 'Classic')
-        self.assertEqual(json.loads(page(node.port, '/pd/api/v1/min-resolved-ts'))['min_resolved_ts'], 0)
+        wait_until('a resolved timestamp',
+                   lambda: json.loads(page(node.port, '/pd/api/v1/min-resolved-ts'))['min_resolved_ts'])
         self.assertEqual(json.loads(page(node.port, '/pd/api/v1/config/rules/group/tiflash')), [])
         wait_until('the store', lambda: json.loads(page(node.port, '/pd/api/v1/stores'))['count'] == 1)
         self.assertRegex(exchange(node.port, b'GET /metrics HTTP/1.1\r\n\r\n'), b'(?s)^HTTP/1.1 404.*does not serve GET /metrics')
 
-    def test_a_rule_is_taken_only_if_it_has_no_effect(self):
+    def test_placement_rules_and_attributes_are_rejected(self):
         port = self.serving().port
         self.assertIn(b' 200 ', post(port, 'config/placement-rule', [{'group_id': 'TiDB_DDL_1', 'rules': None}]))
-        self.assertIn(b' 200 ', post(port, 'config/region-label/rule', {'labels': [{'key': 'schedule', 'ttl': '3m'}]}))
-        for route, body in (('config/placement-rule', [{'rules': [{'count': 5}]}]), ('config/placement-rule', 7),
+        self.assertIn(b' 400 ', post(port, 'config/placement-rule', 7))
+        for route, body in (('config/placement-rule', [{'rules': [{'count': 5}]}]),
                             ('config/region-label/rule', {'labels': [{'key': 'merge_option'}]})):
             self.assertRegex(post(port, route, body), b'(?s)^HTTP/1.1 400.*no placement policies')
 

@@ -10,6 +10,7 @@ import subprocess
 import sys
 import threading
 import time
+import urllib.error
 
 import pymysql
 
@@ -45,9 +46,12 @@ class Faults(SqlTest):
         session(f'split table {table} by ({self.random.randrange(rows)})')
         self.counts['splits'] += 1
         region = self.random.choice(session(f'show table {table} regions'))[0]
-        peers = json.loads(harness.page(self.nodes[0].port, f'/pd/api/v1/region/id/{region}'))
-        if peers is None:
-            return
+        try:
+            peers = json.loads(harness.page(self.nodes[0].port, f'/pd/api/v1/region/id/{region}'))
+        except urllib.error.HTTPError as error:
+            if error.code == 404:
+                return
+            raise
         peer = str(self.random.choice(peers['peers'])['id'])
         # A replica that is rebuilt comes as a snapshot, as one does that moves to a further node.
         how = self.random.choice(['transfer-leader', 'rebuild-peer'])

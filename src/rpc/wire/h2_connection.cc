@@ -339,11 +339,12 @@ void H2Stream::RefuseAsHttp(int status) {
   connection_->MarkDirty();
 }
 
-void H2Stream::AnswerAsHttp(int status, std::string body) {
+void H2Stream::AnswerAsHttp(int status, const Metadata& metadata, std::string body) {
   if (!is_open() || finishing_ || responded_) return;
   const std::string code = std::to_string(status);
-  const std::array<nghttp2_nv, 2> headers = {Header(":status", code),
-                                             Header("content-type", "application/json")};
+  std::vector<nghttp2_nv> headers = {Header(":status", code)};
+  // nghttp2 converts the names to lower case when it copies them.
+  for (const auto& [name, value] : metadata) headers.push_back(Header(name, value));
   Write(std::move(body));
   finishing_ = true;
   responded_ = true;
@@ -574,22 +575,32 @@ bool H2Connection::Hear(std::string_view said) {
   if (speaks_ == Speaks::kUnknown) {
     first_bytes_.append(said);
     if (first_bytes_.size() < 2) return true;
-    const std::string all = std::move(first_bytes_);
-    speaks_ = BeginsHttp1(all) ? Speaks::kHttp1 : Speaks::kHttp2;
+    std::string all = std::move(first_bytes_);
+    if (BeginsHttp1(all)) {
+      ReleaseToHttp1(std::move(all));
+      return false;
+    }
+    speaks_ = Speaks::kHttp2;
     // The settings have waited for this. Who speaks neither learns from them what is spoken here.
     WriteSocket();
     return Hear(all);
   }
-  if (speaks_ == Speaks::kHttp2) return Decode(said);
-  OnHttp1(said);
-  return true;
+  return Decode(said);
 }
 
-void H2Connection::AnswerHttp1(std::string answer) {
-  if (!is_open()) return;
-  http1_answer_ = std::move(answer);
-  MarkDirty();
+void H2Connection::ReleaseToHttp1(std::string received) {
+  loop_.Unwatch(fd_, std::exchange(watch_, 0));
+  OnHttp1({.fd = std::exchange(fd_, -1),
+           .peer = peer_,
+           .tls = std::move(tls_),
+           .received = std::move(received),
+           .unsent = out_.substr(out_sent_)});
+  broken_ = Unavailable("the client speaks HTTP/1");
+  Lose();
 }
+
+// NOLINTNEXTLINE(performance-unnecessary-value-param): overrides move it.
+void H2Connection::OnHttp1(AcceptedSocket socket) { ::close(socket.fd); }
 
 // A server that answered only at the end of the round would take turns with its client: each would
 // wait while the other works through all calls. So the first answers leave while it goes on.
@@ -647,10 +658,7 @@ bool H2Connection::EncodeEncrypted() {
 }
 
 bool H2Connection::EncodeTo(std::string* out, std::size_t sent) {
-  if (speaks_ != Speaks::kHttp2) {
-    if (http1_answer_) out->append(std::exchange(*http1_answer_, {}));
-    return true;
-  }
+  if (speaks_ != Speaks::kHttp2) return true;
   while (out->size() - sent < kWriteBytes) {
     const std::uint8_t* frame = nullptr;
     const ssize_t size = nghttp2_session_mem_send(session_, &frame);
@@ -702,7 +710,7 @@ void H2Connection::Flush() {
   // The other side says goodbye, or we do, and all is done.
   const bool is_over =
       nghttp2_session_want_read(session_) == 0 && nghttp2_session_want_write(session_) == 0;
-  if (is_over || (http1_answer_ && http1_answer_->empty() && out_.empty())) {
+  if (is_over) {
     broken_ = Unavailable("the connection is closed");
     Lose();
   }
@@ -713,7 +721,7 @@ void H2Connection::Lose() {
   const std::shared_ptr<H2Connection> stay = std::exchange(self_, nullptr);
   nghttp2_session_del(std::exchange(session_, nullptr));
   if (watch_ != 0) loop_.Unwatch(fd_, watch_);
-  ::close(std::exchange(fd_, -1));
+  if (fd_ >= 0) ::close(std::exchange(fd_, -1));
   const Status why = broken_;
   std::map<std::int32_t, std::shared_ptr<H2Stream>> streams;
   streams.swap(streams_);

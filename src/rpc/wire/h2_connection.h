@@ -14,6 +14,7 @@
 #include "base/status.h"
 #include "base/time.h"
 #include "env/posix/event_loop.h"
+#include "rpc/wire/accepted_socket.h"
 #include "rpc/wire/message_reader.h"
 #include "rpc/wire/metadata.h"
 #include "rpc/wire/tls.h"
@@ -47,8 +48,8 @@ class H2Stream : public MessageReader::Taker, public std::enable_shared_from_thi
   void EndWithCode(std::string code, std::string encoded_message);
   // Of a server: answers with a status of HTTP and nothing else, as it was no call of gRPC.
   void RefuseAsHttp(int status);
-  // Likewise with a body, which is JSON.
-  void AnswerAsHttp(int status, std::string body);
+  // Answers with a status, headers and a body. Header names may be in any case.
+  void AnswerAsHttp(int status, const Metadata& metadata, std::string body);
   // Of a server: sends the headers of the response. Once, before Write.
   void StartResponse();
   // Drops what waits, in both directions, and tells the other side.
@@ -141,7 +142,7 @@ class H2Connection : public posix::EventLoop::Watcher,
     // Null: what is sent and received is not encrypted. Of a client, `host` is whom it dials.
     std::shared_ptr<const TlsContext> tls = {};
     std::string host = {};
-    // Of a server: a client may speak HTTP/1.1 instead, for one request.
+    // Of a server: a client may speak HTTP/1 instead; see OnHttp1.
     bool takes_http1 = false;
   };
 
@@ -167,8 +168,6 @@ class H2Connection : public posix::EventLoop::Watcher,
   void GoAway();
   // Ends the connection at the end of this round, after what was written; its streams hear `why`.
   void Close(const Status& why);
-  // Sends the whole answer to a client of HTTP/1.1, and ends the connection when it has left.
-  void AnswerHttp1(std::string answer);
   // Calls `visit` with all streams that are open.
   template <class Visit>
   void ForEachStream(const Visit& visit) {
@@ -185,8 +184,8 @@ class H2Connection : public posix::EventLoop::Watcher,
  protected:
   // Of a server: somebody opens a stream.
   virtual std::shared_ptr<H2Stream> OnStream() { return nullptr; }
-  // Of a server: more has come from a client of HTTP/1.1.
-  virtual void OnHttp1(std::string_view /*bytes*/) {}
+  // The client speaks HTTP/1. The override takes over the socket, and OnLost follows.
+  virtual void OnHttp1(AcceptedSocket socket);
   // The socket is connected, and what goes over it is encrypted if it is to be. Of a client.
   virtual void OnConnected() {}
   // The other side wants no further streams.
@@ -200,7 +199,7 @@ class H2Connection : public posix::EventLoop::Watcher,
   friend class H2Stream;
   friend struct H2Callbacks;
 
-  enum class Speaks : std::uint8_t { kUnknown, kHttp1, kHttp2 };
+  enum class Speaks : std::uint8_t { kUnknown, kHttp2 };
 
   void OnEvents(std::uint32_t events) final;
   void OnShutdown() final;
@@ -212,6 +211,8 @@ class H2Connection : public posix::EventLoop::Watcher,
   bool Hear(std::string_view said);
   // Likewise, to nghttp2.
   bool Decode(std::string_view said);
+  // Passes the socket to OnHttp1, and ends this connection.
+  void ReleaseToHttp1(std::string received);
   // Why the other side is gone, for people.
   Status Ended(std::string how) const;
   // What has come, decrypted; empty if there is nothing yet, or the connection breaks.
@@ -249,8 +250,7 @@ class H2Connection : public posix::EventLoop::Watcher,
   std::size_t out_sent_ = 0;
   std::size_t unsent_ = 0;  // In out_ of the streams.
   Speaks speaks_;
-  std::string first_bytes_;                  // While they do not tell what the client speaks.
-  std::optional<std::string> http1_answer_;  // What of it is not encoded yet.
+  std::string first_bytes_;  // While they do not tell what the client speaks.
   bool connected_ = false;
   std::unique_ptr<TlsSession> tls_;  // Null: nothing is encrypted.
   bool writable_ = false;

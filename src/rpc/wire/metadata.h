@@ -1,5 +1,8 @@
 #pragma once
 
+#include <strings.h>
+
+#include <algorithm>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -14,6 +17,15 @@ using Metadata = std::vector<std::pair<std::string, std::string>>;
 inline constexpr std::string_view kAuthorization = "authorization";
 inline constexpr std::string_view kBearer = "Bearer ";
 inline constexpr std::string_view kOnBehalfOf = "rutile-on-behalf-of";
+
+// Returns the token of an Authorization header, or an empty string. The scheme may be in any case.
+inline std::string_view BearerToken(std::string_view header) {
+  if (header.size() < kBearer.size() ||
+      ::strncasecmp(header.data(), kBearer.data(), kBearer.size()) != 0) {
+    return {};
+  }
+  return header.substr(std::min(header.find_first_not_of(' ', kBearer.size()), header.size()));
+}
 
 // None for an empty token.
 inline Metadata ShowingToken(const std::string& token) {

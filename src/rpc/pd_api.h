@@ -1,0 +1,75 @@
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "base/status.h"
+#include "client/channel.h"
+#include "placement/placement.h"
+#include "rpc/http/router.h"
+
+namespace rutile::rpc {
+
+class Guard;
+
+// How a port is secured, and how its routes reach other nodes.
+struct PdApiOptions {
+  // Whether the node's gRPC connections use TLS.
+  bool is_encrypted = false;
+  // Returns whether access control is on.
+  std::function<bool()> is_guarded = [] { return false; };
+  // Identifies and authorizes callers. It is null on the status port, where they are anonymous.
+  Guard* guard = nullptr;
+  // Opens a channel to another node. It may be null in a cluster of one node.
+  client::Connect connect = {};
+};
+
+// Checks whether the sender of `request` may call the gRPC method `method`. Returns the response
+// that rejects it if not.
+std::optional<HttpResponse> AuthorizeHttp(Guard& guard, const HttpRequest& request,
+                                          std::string_view method);
+
+// Adds PD's routes to a router, each with the access check that its kind needs. A pattern that does
+// not begin with a slash is relative to /pd/api/v1/.
+class PdApi {
+ public:
+  // `router` outlives this object. The routes do not refer to it.
+  PdApi(HttpRouter& router, PdApiOptions options) : router_(router), options_(std::move(options)) {}
+
+  const PdApiOptions& options() const { return options_; }
+
+  void Get(std::string_view pattern, HttpHandler handler, RouteCost cost = RouteCost::kCompute);
+  // Adds a change that clients make in their normal work. On the clients' port it needs the same
+  // rights as `grpc_method`. The status port rejects it under TLS or access control.
+  void ClientChange(std::string method, std::string_view pattern, std::string grpc_method,
+                    HttpHandler handler);
+  // Adds a change of nodes or leaders. Both ports reject it under TLS or access control.
+  void OperatorChange(std::string method, std::string_view pattern, HttpHandler handler);
+  // Adds a change that Rutile does not support. It fails with 400 and `reason`.
+  void Reject(std::string method, std::string_view pattern, std::string reason);
+
+ private:
+  void Add(std::string method, std::string_view pattern, RouteCost cost, HttpHandler handler);
+
+  HttpRouter& router_;
+  const PdApiOptions options_;
+};
+
+// Parses a decimal number. The error names it as `what`.
+Result<std::uint64_t> ParseUnsignedParam(std::string_view what, std::string_view text);
+
+// The following calls wait for placement, so only kBlocking routes may use them. They return
+// kDeadlineExceeded after 10 seconds.
+
+// Calls `start` with a callback, and returns what the callback receives.
+Status AwaitStatus(const std::function<void(UniqueFunction<void(Status)>)>& start);
+Result<std::string> AwaitCommand(placement::Placement& placement,
+                                 const placement::Command& command);
+Result<std::shared_ptr<const placement::State>> AwaitCurrentState(placement::Placement& placement);
+
+}  // namespace rutile::rpc
