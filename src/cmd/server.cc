@@ -650,7 +650,8 @@ Status Server::Parts::Listen(const Process& process) {
       *node_, {.is_encrypted = certificates_ != nullptr,
                .is_guarded = [this] { return guard_->mode() == rpc::AccessControl::kOn; },
                .guard = guard_.get(),
-               .connect = ClientConnect()}));
+               .connect = ClientConnect(),
+               .unsupported = &unsupported_}));
   server.http = plain_http_.get();
   server.max_connections = file_shares_.connections;
   server.log = [this](std::string_view line) { RUTILE_LOG(logger_, kWarn, line); };
@@ -670,7 +671,8 @@ Status Server::Parts::ListenForStatus() {
       .is_guarded = [this] { return guard_->mode() == rpc::AccessControl::kOn; },
       .profiles = {{"profile", std::bind_front(TakeProfile, Profile::Of::kProcessor, is_serving)},
                    {"heap", std::bind_front(TakeProfile, Profile::Of::kHeap, is_serving)}},
-      .connect = ClientConnect()};
+      .connect = ClientConnect(),
+      .unsupported = &unsupported_};
   RUTILE_ASSIGN_OR_RETURN(
       http_, rpc::HttpStatusServer::Start(
                  options_.status_listen, *node_, is_serving, [this] { return RenderMetrics(); },

@@ -126,7 +126,8 @@ Result<std::unique_ptr<HttpStatusServer>> HttpStatusServer::Start(
     std::function<std::string()> more_metrics, bool is_encrypted, HttpExtras extras) {
   HttpService service = NewPdService(node, {.is_encrypted = is_encrypted,
                                             .is_guarded = std::move(extras.is_guarded),
-                                            .connect = std::move(extras.connect)});
+                                            .connect = std::move(extras.connect),
+                                            .unsupported = extras.unsupported});
   AddStatusRoutes(service.router, node, std::move(serving), std::move(more_metrics), extras);
   auto impl = std::make_unique<Impl>(std::move(service));
   RUTILE_RETURN_IF_ERROR(impl->Listen(listen));

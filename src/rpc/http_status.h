@@ -12,6 +12,8 @@
 
 namespace rutile::rpc {
 
+class UnsupportedCalls;
+
 // What a process adds to the pages of its node.
 struct HttpExtras {
   // Takes one over so much time, and blocks meanwhile.
@@ -19,7 +21,9 @@ struct HttpExtras {
 
   std::function<bool()> is_guarded = [] { return false; };  // Access control is on.
   std::map<std::string, Profile> profiles = {};             // By name.
-  client::Connect connect = {};                             // See PdApiOptions.
+  // PdApiOptions describes these two.
+  client::Connect connect = {};
+  UnsupportedCalls* unsupported = nullptr;
 };
 
 // The state of a node over HTTP, for people and monitors; docs/operations/status.md:

@@ -16,6 +16,7 @@
 namespace rutile::rpc {
 
 class Guard;
+class UnsupportedCalls;
 
 // How a port is secured, and how its routes reach other nodes.
 struct PdApiOptions {
@@ -27,6 +28,8 @@ struct PdApiOptions {
   Guard* guard = nullptr;
   // Opens a channel to another node. It may be null in a cluster of one node.
   client::Connect connect = {};
+  // Counts requests for unknown routes under /pd/. It may be null.
+  UnsupportedCalls* unsupported = nullptr;
 };
 
 // Checks whether the sender of `request` may call the gRPC method `method`. Returns the response

@@ -1,21 +1,26 @@
 #include "rpc/pd_routes.h"
 
+#include <functional>
 #include <nlohmann/json.hpp>
 #include <string>
 
 #include "base/json.h"
 #include "rpc/pd_json.h"
+#include "rpc/services/unsupported_calls.h"
 
 namespace rutile::rpc {
 namespace {
 
 // Answers every request that matches no route, on both ports.
-HttpResponse AnswerUnknownRoute(const HttpRequest& request) {
+HttpResponse AnswerUnknownRoute(UnsupportedCalls* unsupported, const HttpRequest& request) {
+  const std::string route = request.method + " " + std::string(request.path());
+  const bool is_pd = request.path().starts_with("/pd/");
+  if (is_pd && unsupported != nullptr)
+    unsupported->Record(UnsupportedCalls::Protocol::kHttp, route);
   // TiDB, TiUP and tidb-operator take a 404 from PD to mean that their change was made. They report
   // a 400, and do not retry it.
-  const bool is_pd_change = !request.is_read() && request.path().starts_with("/pd/");
-  return HttpMessage(is_pd_change ? 400 : 404, "Rutile does not serve " + request.method + " " +
-                                                   std::string(request.path()) + " on this port");
+  return HttpMessage(is_pd && !request.is_read() ? 400 : 404,
+                     "Rutile does not serve " + route + " on this port");
 }
 
 nlohmann::json ReplicationConfig(const placement::Placement& placement) {
@@ -62,7 +67,7 @@ void AddClusterRoutes(PdApi& api, node::Node& node) {
 
 HttpService NewPdService(node::Node& node, const PdApiOptions& options) {
   HttpService service;
-  service.fallback = AnswerUnknownRoute;
+  service.fallback = std::bind_front(AnswerUnknownRoute, options.unsupported);
   if (Guard* guard = options.guard) {
     // The read routes reveal what this gRPC method and its relatives reveal.
     service.authenticate = [guard](const HttpRequest& request) {

@@ -101,6 +101,12 @@ class BothPorts(ClusterTest):
             self.assertIn(b'# TYPE process_cpu_seconds_total counter', gzip.decompress(body))
         self.assertEqual(exchange(port, b'GET /debug/pprof/profile?seconds=1x HTTP/1.1\r\n\r\n')[0], 400)
 
+    def test_unknown_pd_routes_are_counted(self):
+        ports = self.start()
+        for port in ports:
+            self.assertEqual(exchange(port, b'GET /pd/api/v1/unknown?a=b HTTP/1.1\r\n\r\n')[0], 404)
+        self.assertRegex(page(ports[1], '/metrics'), rb'"GET /pd/api/v1/unknown".*} 2\n')
+
     def test_changes_need_rights_under_access_control(self):
         secret = self.file('secret', 'the-secret-of-this-cluster\n')
         port, status_port = self.start('--access-control', 'on', '--secret-file', secret)

@@ -1,11 +1,11 @@
 #include "rpc/http/server.h"
 
 #include <algorithm>
-#include <exception>
 #include <future>
 #include <string>
 #include <utility>
 
+#include "base/exceptions.h"
 #include "rpc/http/content_coding.h"
 #include "rpc/http/http1_connection.h"
 
@@ -21,13 +21,10 @@ constexpr std::size_t kSmallResponseBytes = std::size_t{64} << 10;
 // This is the exception boundary of HTTP requests.
 template <class Function>
 auto CatchAs500(const Function& function) -> decltype(function()) {
-  try {
-    return function();
-  } catch (const std::exception& exception) {
-    return HttpMessage(500, std::string("internal error: ") + exception.what());
-  } catch (...) {
-    return HttpMessage(500, "internal error: unknown exception");
-  }
+  decltype(function()) response;
+  const Status caught = CatchExceptions("handling an HTTP request", [&] { response = function(); });
+  if (!caught.ok()) return HttpError(caught);
+  return response;
 }
 
 HttpResponse WithCommonHeaders(HttpResponse response) {
