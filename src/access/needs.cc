@@ -4,6 +4,7 @@
 #include <google/protobuf/message.h>
 #include <google/protobuf/stubs/strutil.h>
 
+#include <algorithm>
 #include <initializer_list>
 #include <map>
 
@@ -52,8 +53,13 @@ void ListStoreCalls(NeedTable* table) {
         "RawCompareAndSwap"});
   List(table, kStore, {.kind = Kind::kKeys}, {"SplitRegion", "UnsafeDestroyRange"});
   List(table, kStore, kReadAll, {"MvccGetByStartTs", "GetLockWaitInfo", "Coprocessor"});
-  List(table, kStore, kAnyUser,
-       {"BatchCommands", "Empty", "GetStoreSafeTS", "GetHealthFeedback", "BroadcastTxnStatus"});
+  List(table, kStore, kAnyUser, {"BatchCommands", "Empty", "GetHealthFeedback"});
+  // Clients send these on their own, whatever their keys. Both affect what a store resolves for
+  // stale reads.
+  List(table, kStore, {.kind = Kind::kAnyKeys, .right = Right::kRead, .is_administration = false},
+       {"GetStoreSafeTS"});
+  List(table, kStore, {.kind = Kind::kAnyKeys, .right = Right::kWrite, .is_administration = false},
+       {"BroadcastTxnStatus"});
 }
 
 NeedTable ListNeeds() {
@@ -174,9 +180,13 @@ std::optional<std::string> Lack(const User& user, const Need& need, const Messag
   if (need.kind == Kind::kNothing || need.kind == Kind::kUser) return std::nullopt;
   if (user.May(need.right, KeyRange())) return std::nullopt;
   std::optional<std::string> keys = "all keys";
+  if (need.kind == Kind::kAnyKeys) keys.reset();
   if (need.kind == Kind::kKeys && request != nullptr) {
     keys = KeyCheck(user, need.right).FirstDenied(*request, false);
   }
+  // A request that names no key still has effects. For example, it raises max_ts.
+  const auto suffices = [&](const User::Grant& grant) { return grant.right >= need.right; };
+  if (!keys && std::ranges::none_of(user.grants, suffices)) keys = "any key";
   if (!keys) return std::nullopt;
   return "the right '" + std::string(ToString(need.right)) + "' to " + *keys;
 }

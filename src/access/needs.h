@@ -18,7 +18,8 @@ struct Need {
   enum class Kind : std::uint8_t {
     kNothing,
     kUser,     // To be any user.
-    kKeys,     // The right to the keys that the request names.
+    kAnyKeys,  // The right to some keys, no matter which.
+    kKeys,     // The right to the keys that the request names; as kAnyKeys if it names none.
     kAllKeys,  // The right to all there are.
     kNode,     // The secret of the cluster.
   };

@@ -56,6 +56,27 @@ TEST(Needs, AScanStaysWithinAGrantAtBothEnds) {
                 "RawBatchScan", R"(ranges {start_key: "az" end_key: "0"} reverse: true)"));
 }
 
+TEST(Needs, ARequestWithoutKeysNeedsSomeGrant) {
+  const User nobody, reader{.grants = {{Right::kRead, KeyRange::WithPrefix("a")}}};
+  const auto verdict = [](const User& user, const std::string& call, const Message& request) {
+    return Lack(user, NeedOf("/tikvpb.Tikv/" + call, &request), &request).value_or("allowed");
+  };
+  const std::string no_read = "the right 'read' to any key";
+  const std::string no_write = "the right 'write' to any key";
+  EXPECT_EQ(no_read, verdict(nobody, "KvBatchGet", kvrpcpb::BatchGetRequest()));
+  EXPECT_EQ(no_read, verdict(nobody, "CheckTxnStatus", kvrpcpb::CheckTxnStatusRequest()));
+  EXPECT_EQ(no_read, verdict(nobody, "KvResolveLock", kvrpcpb::ResolveLockRequest()));
+  EXPECT_EQ("allowed", verdict(reader, "KvResolveLock", kvrpcpb::ResolveLockRequest()));
+  EXPECT_EQ(no_read, verdict(nobody, "GetStoreSafeTS", kvrpcpb::StoreSafeTSRequest()));
+  EXPECT_EQ("allowed", verdict(reader, "GetStoreSafeTS", kvrpcpb::StoreSafeTSRequest()));
+  EXPECT_EQ(no_write, verdict(reader, "KvCommit", kvrpcpb::CommitRequest()));
+  const kvrpcpb::BroadcastTxnStatusRequest broadcast;
+  EXPECT_EQ(no_write, verdict(reader, "BroadcastTxnStatus", broadcast));
+  EXPECT_EQ("allowed", verdict(Clerk(), "BroadcastTxnStatus", broadcast));
+  EXPECT_EQ("the right 'admin' to any key",
+            verdict(Clerk(), "SplitRegion", kvrpcpb::SplitRegionRequest()));
+}
+
 TEST(Needs, WhatIsNotListedIsForAdministrators) {
   EXPECT_EQ("the right 'admin' to all keys", Verdict<kvrpcpb::GetRequest>("Novel", R"(key: "ab")"));
   EXPECT_TRUE(NeedOf("/rutile.Node/SetNode", nullptr).is_administration);
