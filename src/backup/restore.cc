@@ -216,8 +216,8 @@ class Restorer {
         ++expired_;
         continue;
       }
-      // A node counts a time to live from the next whole second, and zero stands for ever.
-      const std::uint64_t ttl = expires ? std::max<std::uint64_t>(pair.time - now - 1, 1) : 0;
+      // A node counts a time to live from the start of the current second.
+      const std::uint64_t ttl = expires ? pair.time - now : 0;
       rows.push_back({.key = rule.Renamed(pair.key),
                       .value = pair.value,
                       .ttl_seconds = ttl,

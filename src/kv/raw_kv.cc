@@ -12,8 +12,6 @@ constexpr engine::Family kFamily = engine::Family::kDefault;
 // Of all times that a value may end at: it never comes.
 constexpr std::uint64_t kLastSecond = UINT64_MAX;
 
-std::uint64_t SecondsUp(std::uint64_t millis) { return millis / 1000 + (millis % 1000 != 0); }
-
 std::optional<store::RegionError> NotInRegion(const store::Region& region, std::string_view key) {
   if (region.Contains(key)) return std::nullopt;
   return store::NotIn(region, std::string(key));
@@ -148,7 +146,7 @@ std::optional<RawReply<T>> ErrorOf(RawReply<Done> ending) {
 
 // Whole seconds until then; one at least, since zero stands for ever.
 std::uint64_t SecondsUntil(std::uint64_t expires_at, std::uint64_t now_millis) {
-  const std::uint64_t now = SecondsUp(now_millis);
+  const std::uint64_t now = now_millis / 1000;
   return expires_at > now ? expires_at - now : 1;
 }
 
@@ -223,7 +221,7 @@ void RawKv::Refuse(const store::RequestHeader& header, Status why, RawDone<T> do
 
 std::uint64_t RawKv::ExpiryOf(std::uint64_t ttl_seconds) const {
   if (ttl_seconds == 0) return 0;
-  const std::uint64_t now = SecondsUp(clock_.WallMillis());
+  const std::uint64_t now = clock_.WallMillis() / 1000;
   return ttl_seconds > kLastSecond - now ? kLastSecond : now + ttl_seconds;
 }
 

@@ -83,8 +83,8 @@ struct Done {};
 
 // The raw calls of one store: keys and values without transactions. Checks arguments, encodes
 // values and turns calls into commands and reads of the region that the header names. Linearizable
-// for each key; the empty one is a key like others. A value with a time to live has at least that,
-// and less than a second more. Expired values are absent; they are removed when they are next
+// for each key; the empty one is a key like others. As in TiKV, a time to live counts from the
+// start of the current second. Expired values are absent; they are removed when they are next
 // overwritten or deleted.
 //
 // Keys of API version V2 stand in the engine and in the log in their memory-comparable form, which

@@ -45,16 +45,16 @@ class RawKvTest : public testing::RawStores {
   }
 };
 
-TEST_F(RawKvTest, AValueLivesForAtLeastItsTimeToLive) {
+TEST_F(RawKvTest, ATimeToLiveCountsFromTheStartOfTheSecond) {
   for (const std::uint64_t begin : {0u, 1u, 500u, 999u}) {
     SCOPED_TRACE(begin);
     FreezeAt(begin);
-    MustPut("k", "v", 1);
-    EXPECT_EQ(1, TtlOf("k"));
-    Advance(999);
+    MustPut("k", "v", 2);
+    EXPECT_EQ(2, TtlOf("k"));
+    Advance(1999 - begin);
     EXPECT_EQ("v", Get("k"));
     EXPECT_EQ(1, TtlOf("k")) << "zero would be for ever";
-    Advance(1001);
+    Advance(1);
     EXPECT_EQ("absent", Get("k"));
     EXPECT_EQ(-1, TtlOf("k"));
   }
