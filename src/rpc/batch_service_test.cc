@@ -35,6 +35,7 @@ constexpr std::size_t kBlock = std::size_t{4} << 20;  // As JuiceFS keeps its fi
 struct Client {
   Inbox<std::pair<std::uint64_t, Answer>> answers = {};
   Inbox<std::size_t> messages = {};  // Their sizes.
+  Inbox<kvrpcpb::HealthFeedback> health = {};
   Inbox<Status> closed = {};
 };
 
@@ -43,6 +44,7 @@ class ClientHandler final : public TypedStreamHandler<BatchCommandsResponse> {
   explicit ClientHandler(std::shared_ptr<Client> client) : client_(std::move(client)) {}
   void OnTyped(const BatchCommandsResponse& response) override {
     client_->messages.Put(response.ByteSizeLong());
+    if (response.has_health_feedback()) client_->health.Put(response.health_feedback());
     for (int i = 0; i < response.request_ids_size(); ++i) {
       client_->answers.Put({response.request_ids(i), response.responses(i)});
     }
@@ -168,6 +170,18 @@ TEST_F(BatchTest, BlocksOfFourMebibytesAreWrittenAndReadAsManyAtOnceAsClientsLik
     }
   }
   EXPECT_TRUE(client_->closed.empty());
+}
+
+TEST_F(BatchTest, RequestedHealthFeedbackIsAlsoAttachedToTheMessage) {
+  Serve();
+  Command command;
+  command.mutable_gethealthfeedback();
+  for (int i = 0; i < 3; ++i) {
+    Send({command});
+    EXPECT_TRUE(Receive(1).front().has_gethealthfeedback());
+    ASSERT_FALSE(client_->health.empty());
+    EXPECT_EQ(client_->health.Take().store_id(), node_->node().store().id().value());
+  }
 }
 
 TEST_F(BatchTest, AScanOfMoreThanSixtyFourMebibytesIsAnsweredBesideSmallCalls) {

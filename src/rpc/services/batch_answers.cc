@@ -194,14 +194,18 @@ void BatchAnswers::SendIfIdle() {
 }
 
 void BatchAnswers::SendLocked() {
+  // client-go takes the score only from the message itself, even when it has asked for it.
+  bool reports_health = false;
   while (!ready_.empty() && (sent_ == 0 || sent_ + ready_.front().bytes <= limits_.message)) {
     Ready& next = ready_.front();
     sent_ += next.bytes;
+    reports_health = reports_health || next.answer->has_gethealthfeedback();
     message_.mutable_responses()->AddAllocated(next.answer.release());
     message_.add_request_ids(next.id);
     ready_.pop_front();
   }
-  if (const std::int32_t score = store_.SlowScore(); score != std::exchange(told_score_, score)) {
+  const std::int32_t score = store_.SlowScore();
+  if (score != std::exchange(told_score_, score) || reports_health) {
     store_.FillHealth(message_.mutable_health_feedback());
   }
   sending_ = true;
