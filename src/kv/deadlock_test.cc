@@ -205,10 +205,10 @@ TEST_F(Deadlocks, OfTwoOnOneStoreAreToldAtOnce) {
   EXPECT_EQ("00000000b", told->closing.key);
   EXPECT_EQ(0xe28319b4b31092e6u, told->closing.key_hash);
   EXPECT_EQ("select", told->chain[1].tag);
-  // The other one waits on, and has the key when this one gives up.
+  // The other one waits on, and is woken when this one gives up.
   EXPECT_EQ("waits", Await(waits, Milliseconds(50)));
   GiveUp(Key("b"), second);
-  EXPECT_EQ("locked, absent", Await(waits, Milliseconds(50)));
+  EXPECT_EQ("retry", Await(waits, Milliseconds(50)));
 }
 
 TEST_F(Deadlocks, OfThreeOnOneStoreAreToldAtOnce) {
@@ -229,7 +229,7 @@ TEST_F(Deadlocks, AreFoundWhenTheKeyChangesHands) {
   const Timestamp holder = Now(), old = Now(), young = Now();
   EXPECT_EQ("locked, absent", Await(Ask(0, "a", holder)));
   EXPECT_EQ("locked, absent", Await(Ask(0, "b", young)));
-  const Answer old_waits = Ask(0, "a", old);
+  const Answer old_waits = AskOf(*kv_[LeaderOf(0).value()], Key("a"), old, {.with_conflict = true});
   const Answer young_waits = Ask(0, "a", young);
   const Answer old_waits_too = Ask(0, "b", old);
   EXPECT_EQ("waits", Await(old_waits_too, Milliseconds(50)));
@@ -286,7 +286,7 @@ TEST_F(Deadlocks, AWaitThatHasEndedIsInNone) {
       .keys = {KeyOf(1) + "a"}, .start = second, .for_update = Now()};
   kv_[1]->PessimisticRollback({.region = RegionOf(1)}, std::move(give_up),
                               [](const TxnReply<txn::Outcome>&) {});
-  EXPECT_EQ("locked, absent", Await(waits, Milliseconds(50)));
+  EXPECT_EQ("retry", Await(waits, Milliseconds(50)));
   world_.RunFor(Milliseconds(50));
   EXPECT_EQ("waits", Await(Ask(0, "a", second), Seconds(3)));
 }

@@ -36,6 +36,19 @@ KeyHolders HoldersOf(const txn::KeyIsLocked& locked, txn::PessimisticLockRequest
   return holders;
 }
 
+// Returns the answer that makes a woken waiter's client retry its statement.
+txn::PessimisticLockOutcome RetryAfterWait(const txn::PessimisticLockRequest& request,
+                                           const std::string& key, txn::Timestamp blocker) {
+  txn::PessimisticLockOutcome result;
+  result.outcome.errors.emplace_back(
+      txn::WriteConflict{.key = key,
+                         .primary = request.primary,
+                         .start = request.start,
+                         .other_start = blocker,
+                         .reason = txn::WriteConflict::Reason::kPessimisticRetry});
+  return result;
+}
+
 }  // namespace
 
 PessimisticLocks::PessimisticLocks(store::Store& store, TxnScheduler& scheduler,
@@ -82,12 +95,17 @@ void PessimisticLocks::Run(const PendingPtr& pending, std::string woken_for) {
   const Office office = OfficeIn(pending->header.region);
   scheduler_.Run(
       header, txn::KeysOf(pending->request.lock),
-      [this, pending, attempt, office](mvcc::Reader& reader) -> Result<TxnScheduler::Plan> {
+      [this, pending, attempt, office,
+       woken_for](mvcc::Reader& reader) -> Result<TxnScheduler::Plan> {
         // What is told of the keys was read at that timestamp. Whoever writes one of them waits for
         // its latch.
         concurrency_.RaiseMaxTs(pending->request.lock.for_update);
         RUTILE_ASSIGN_OR_RETURN(attempt->result,
                                 txn::PessimisticLock(reader, pending->request.lock));
+        if (!woken_for.empty() && !pending->request.lock.allow_lock_with_conflict &&
+            attempt->result.outcome.errors.empty()) {
+          attempt->result = RetryAfterWait(pending->request.lock, woken_for, pending->blocker);
+        }
         Park(pending, office, attempt.get());
         // Only for the sake of who waits are others kept from joining those who share a key.
         engine::WriteBatch& changes =
@@ -96,7 +114,7 @@ void PessimisticLocks::Run(const PendingPtr& pending, std::string woken_for) {
         return TxnScheduler::Plan{.changes = std::exchange(changes, {}),
                                   .may_stay_in_memory = true};
       },
-      [this, pending, attempt, woken_for = std::move(woken_for)](TxnScheduler::Ending ending) {
+      [this, pending, attempt, woken_for](TxnScheduler::Ending ending) {
         if (!attempt->is_waiting) End(pending, *attempt, std::move(ending));
         WakeSoon(woken_for);
       },
@@ -134,6 +152,7 @@ void PessimisticLocks::Park(const PendingPtr& pending, const Office& office, Att
     if (attempt->is_refused) return;
     attempt->is_waiting = true;
     pending->office = office;
+    pending->blocker = KeyHolders::Of(locked->lock).starts.front();
     needs_timer = !std::exchange(pending->has_timer, true);
     parked_.emplace(pending->id, pending);
     NoteWaits(waits_.Add(pending->id, {.key = locked->key, .start = pending->request.lock.start},

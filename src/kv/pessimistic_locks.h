@@ -36,9 +36,10 @@ struct LockRequest {
 };
 
 // Carries out requests for pessimistic locks: who comes to a key that somebody else has waits until
-// that is given up by way of this store, and then looks again. So what a waiter is answered is what
-// it would have been without waiting, had it come then: the lock, a conflict with what was
-// committed meanwhile, or that the key is locked still, when its time is up.
+// that is given up by way of this store, and then looks again. As in TiKV, a waiter that is woken
+// by the release takes the key only with `allow_lock_with_conflict`. Any other gets a write
+// conflict, even if nothing was committed, and its client retries. A waiter whose time is up gets
+// the answer that a new request would get.
 //
 // Who would have for itself what others share keeps further ones from joining them.
 //
@@ -126,6 +127,8 @@ class PessimisticLocks final : public store::Store::Watcher {
     bool is_late = false;    // It looks once more and does not wait.
     Office office = {};      // As of when it last looked.
     Instant since = {};      // Of its arrival.
+    // The transaction whose lock the request last waited for.
+    txn::Timestamp blocker = {};
   };
   using PendingPtr = std::shared_ptr<Pending>;
   // One look at the keys.

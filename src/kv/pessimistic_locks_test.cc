@@ -35,8 +35,20 @@ TEST_F(PessimisticLocksTest, AFreeKeyIsLockedAtOnceAndAHeldOneIsWaitedFor) {
   EXPECT_EQ("waits", Await(waits, Milliseconds(500)));
   EXPECT_EQ(1u, kv().locks().waiting());
   GiveUp(Key("a"), first);
-  EXPECT_EQ("locked, 1", Await(waits, Milliseconds(100)));
+  EXPECT_EQ("retry", Await(waits, Milliseconds(100)));
   EXPECT_EQ(0u, kv().locks().waiting());
+  EXPECT_THAT(Must(Await(&TxnKv::ScanLocks, mvcc::LockScan())), ::testing::IsEmpty());
+  EXPECT_EQ("locked, 1", Await(Ask(Key("a"), second), Milliseconds(100)));
+}
+
+TEST_F(PessimisticLocksTest, AForUpdateTimestampBeforeTheStartIsCheckedForConflicts) {
+  const Timestamp before_write = Now();
+  Write({Key("a")}, "1");
+  const Timestamp after_write = Now(), start = Now();
+  EXPECT_EQ("retry", Await(Ask(Key("a"), start, {.for_update = before_write})));
+  EXPECT_EQ("locked, 1", Await(Ask(Key("a"), start, {.for_update = after_write})));
+  Commit(Key("a"), "2", start);
+  EXPECT_EQ("2", Read(Key("a"), Now()));
 }
 
 TEST_F(PessimisticLocksTest, AfterACommitTheStatementIsRetried) {
@@ -63,7 +75,7 @@ TEST_F(PessimisticLocksTest, EveryWayToGiveUpALockWakes) {
     const Answer waits = Ask(key, second);
     EXPECT_EQ("waits", Await(waits, Milliseconds(100)));
     give_up(first);
-    EXPECT_EQ("locked, absent", Await(waits, Milliseconds(100))) << key;
+    EXPECT_EQ("retry", Await(waits, Milliseconds(100))) << key;
   };
   wakes(Key("rollback"), [&](Timestamp start) {
     Must(Await(&TxnKv::Rollback, txn::RollbackRequest{.keys = {Key("rollback")}, .start = start}));
@@ -73,8 +85,7 @@ TEST_F(PessimisticLocksTest, EveryWayToGiveUpALockWakes) {
   });
   wakes(Key("status"), [&](Timestamp start) {
     Await(&TxnKv::CheckStatus,
-          txn::StatusRequest{
-              .primary = Key("status"), .start = start, .now = mvcc::kMaxTimestamp.Prev()});
+          txn::StatusRequest{.primary = Key("status"), .start = start, .now = mvcc::kMaxTimestamp});
   });
 }
 
@@ -121,7 +132,7 @@ TEST_F(PessimisticLocksTest, WhoHasWaitedLongEnoughIsToldOfTheLock) {
 TEST_F(PessimisticLocksTest, TheOldestTransactionIsFirstAndTheOthersWaitForIt) {
   const Timestamp holder = Now(), old = Now(), middle = Now(), young = Now();
   EXPECT_EQ("locked, absent", Await(Ask(Key("a"), holder)));
-  const std::vector<Answer> answers = AskInTurn({young, old, middle}, {});
+  const std::vector<Answer> answers = AskInTurn({young, old, middle}, {.with_conflict = true});
   GiveUp(Key("a"), holder);
   EXPECT_EQ("locked, absent", Await(answers[1], Milliseconds(50)));
   EXPECT_EQ("waits", Await(answers[2], Milliseconds(200)));
@@ -164,7 +175,7 @@ TEST_F(PessimisticLocksTest, AStoreWithTooManyWaitersIsBusy) {
   EXPECT_THAT(Await(Ask(Key("a"), Now()), Milliseconds(50)), HasSubstr("too many requests wait"));
   EXPECT_EQ("waits", Await(waits, Milliseconds(50)));
   GiveUp(Key("a"), first);
-  EXPECT_EQ("locked, absent", Await(waits, Milliseconds(50)));
+  EXPECT_EQ("retry", Await(waits, Milliseconds(50)));
 }
 
 TEST_F(PessimisticLocksTest, WhoWaitsIsToldThatTheLeaderIsAnother) {
@@ -184,7 +195,7 @@ TEST_F(PessimisticLocksTest, WhoWaitsIsToldThatTheLeaderIsAnother) {
   const Answer again = Ask(Key("a"), second);
   EXPECT_EQ("waits", Await(again, Milliseconds(100)));
   GiveUp(Key("a"), first);
-  EXPECT_EQ("locked, absent", Await(again, Milliseconds(50)));
+  EXPECT_EQ("retry", Await(again, Milliseconds(50)));
 }
 
 TEST_F(PessimisticLocksTest, OneThatCannotHaveAllItsKeysWaitsForTheFirstThatIsHeld) {
@@ -206,7 +217,7 @@ TEST_F(PessimisticLocksTest, OneThatCannotHaveAllItsKeysWaitsForTheFirstThatIsHe
   EXPECT_EQ("locked, absent", Await(Ask(Key("b"), first), Milliseconds(50)));
   GiveUp(Key("b"), first);
   GiveUp(Key("c"), second);
-  EXPECT_EQ("locked, absent", Await(answer, Milliseconds(100)));
+  EXPECT_EQ("retry", Await(answer, Milliseconds(100)));
 }
 
 }  // namespace

@@ -46,7 +46,7 @@ TEST_F(SharedLocksTest, WhoWantsAKeyAloneWaitsForAllWhoShareIt) {
   GiveUp(Key("a"), first);
   EXPECT_EQ("waits", Await(waits, Milliseconds(100)));
   GiveUp(Key("a"), second);
-  EXPECT_EQ("locked, 1", Await(waits, Milliseconds(100)));
+  EXPECT_EQ("retry", Await(waits, Milliseconds(100)));
 }
 
 // It fails at once, for another reason than the shared key.
@@ -75,17 +75,18 @@ TEST_F(SharedLocksTest, TheNextOneWaitsWhereAsManyShareAKeyAsMay) {
   const Answer next = Share("a", Now());
   EXPECT_EQ("waits", Await(next, Milliseconds(50)));
   GiveUp(Key("a"), starts.front());
-  EXPECT_EQ("locked, absent", Await(next, Milliseconds(100)));
+  EXPECT_EQ("retry", Await(next, Milliseconds(100)));
 }
 
-TEST_F(SharedLocksTest, WhoWaitsToShareAKeyHasItAtOnceWithTheOthers) {
+TEST_F(SharedLocksTest, AllWhoWaitToShareAKeyAreWokenAndCanShareIt) {
   const Timestamp alone = Now(), first = Now(), second = Now(), third = Now();
   EXPECT_EQ("locked, absent", Await(Ask(Key("a"), alone)));
   const std::vector<Answer> answers = {Share("a", first), Share("a", second), Share("a", third)};
   for (const Answer& answer : answers) EXPECT_EQ("waits", Await(answer, Milliseconds(50)));
   GiveUp(Key("a"), alone);
-  for (const Answer& answer : answers) {
-    EXPECT_EQ("locked, absent", Await(answer, Milliseconds(100)));
+  for (const Answer& answer : answers) EXPECT_EQ("retry", Await(answer, Milliseconds(100)));
+  for (const Timestamp start : {first, second, third}) {
+    EXPECT_EQ("locked, absent", Await(Share("a", start, -1)));
   }
   EXPECT_THAT(Locks(), SizeIs(3));
 }
@@ -98,7 +99,8 @@ TEST_F(SharedLocksTest, WhoSharesAKeyHasItAloneWhenTheOthersHaveGone) {
   EXPECT_EQ("waits", Await(waits, Milliseconds(100)));
   EXPECT_EQ("second upgrader", Await(Ask(Key("a"), second)));
   GiveUp(Key("a"), second);
-  EXPECT_EQ("locked, absent", Await(waits, Milliseconds(100)));
+  EXPECT_EQ("retry", Await(waits, Milliseconds(100)));
+  EXPECT_EQ("locked, absent", Want("a", first));
   EXPECT_EQ("locked by " + ToString(first), Await(Share("a", second, -1)));
 }
 
@@ -126,7 +128,7 @@ TEST_F(SharedLocksTest, ACircleLeadsThroughAnyOfThoseWhoShareAKey) {
     EXPECT_THAT(kv().locks().Waits(), SizeIs(2)) << "for each of them";
     EXPECT_EQ("deadlock of 2", Await(Ask(Key(other), sharing[in_circle]), Milliseconds(50)));
     for (const Timestamp start : sharing) GiveUp(Key(key), start);
-    EXPECT_EQ("locked, absent", Await(waits, Milliseconds(50)));
+    EXPECT_EQ("retry", Await(waits, Milliseconds(50)));
   }
 }
 

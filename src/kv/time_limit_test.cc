@@ -93,7 +93,7 @@ TEST_F(TimeLimitTest, AWaiterForALockIsRefusedWhenItsTimeIsUp) {
   EXPECT_EQ(kTimeIsUp, Await(soon, Milliseconds(20)));
   EXPECT_EQ(1u, kv().locks().waiting());
   GiveUp(Key("a"), first);
-  EXPECT_EQ("locked, absent", Await(later, Milliseconds(100)));
+  EXPECT_EQ("retry", Await(later, Milliseconds(100)));
 }
 
 class TimeLimitOfReadsTest : public TimeLimitTest {

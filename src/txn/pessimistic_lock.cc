@@ -20,7 +20,7 @@ Status CheckRequest(const PessimisticLockRequest& request, Timestamp safe_point)
   if (request.primary.empty()) return invalid("pessimistic lock without a primary");
   // Its own rollback may have been removed.
   RUTILE_RETURN_IF_ERROR(mvcc::CheckNotCollected(request.start, safe_point));
-  if (request.for_update < request.start) return invalid("pessimistic lock from before its start");
+  if (request.for_update.IsZero()) return invalid("pessimistic lock without a for_update_ts");
   if (request.lock_only_if_exists && !request.return_values) {
     return invalid("a lock of what exists only is asked for without its value");
   }

@@ -29,7 +29,7 @@ struct PessimisticLockRequest {
   std::vector<Key> keys = {};
   std::string primary = {};
   Timestamp start = {};
-  Timestamp for_update = {};  // As of when the client knows the keys. Not before `start`.
+  Timestamp for_update = {};  // As of when the client knows the keys. It may precede `start`.
   std::uint64_t ttl_ms = 0;   // After `start`, as in every lock.
   Timestamp min_commit = {};
   bool return_values = false;

@@ -64,7 +64,7 @@ func lockForUpdate(ctx context.Context, client *txnkv.Client, txn *txnkv.KVTxn, 
 	return locked, txn.LockKeys(ctx, locked, keys...)
 }
 
-// lockNewest waits for a lock, again after each commit that came in between, and returns the value.
+// lockNewest waits for a lock, again after each write conflict, and returns the value.
 func lockNewest(ctx context.Context, client *txnkv.Client, txn *txnkv.KVTxn, k []byte) (
 	string, error) {
 	for {
@@ -208,8 +208,7 @@ func TestOneOfTwoInADeadlockIsTold(t *testing.T) {
 		var wg sync.WaitGroup
 		for n, client := range clients {
 			wg.Go(func() {
-				_, err := lockForUpdate(t.Context(), client, txns[n], kv.LockAlwaysWait,
-					key(t, names[1-n]))
+				_, err := lockNewest(t.Context(), client, txns[n], key(t, names[1-n]))
 				var deadlock *tikverr.ErrDeadlock
 				switch {
 				case err == nil:
