@@ -8,6 +8,7 @@ rutile_library(kv
           region_resolver.cc replica_comparison.cc resolved_timestamps.cc safe_point.cc shared_data.cc split_keys.cc txn_kv.cc
           export_page.cc imports.cc raw_cuts.cc raw_export.cc txn_export.cc txn_read_admission.cc txn_scheduler.cc txn_walk.cc
           duplicate_scan.cc
+          max_ts_limit.cc range_removal.cc
   DEPS base codec env pairs engine mvcc txn store
   LIBS ${FARMHASH})
 
@@ -18,5 +19,6 @@ rutile_test(kv
           region_flashback_test.cc replica_comparison_test.cc resolved_timestamps_test.cc shared_locks_test.cc split_keys_test.cc
           imports_test.cc raw_cuts_test.cc txn_export_test.cc time_limit_test.cc txn_async_test.cc txn_kv_test.cc
           request_cost_test.cc
+          max_ts_limit_test.cc
   DEPS kv engine_testing)
 set_tests_properties(kv PROPERTIES COST 100)  # It takes longest, so it begins first.

@@ -52,13 +52,6 @@ TEST(ReadAdmission, Lists) {
   EXPECT_THAT(store::ReadList(two.substr(0, two.size() - 1)), IsEmpty());
 }
 
-TEST(ReadAdmission, WhatIsNoQuestionIsNotAnswered) {
-  txn::ConcurrencyManager concurrency;
-  TxnReadAdmission admission(concurrency);
-  EXPECT_EQ("", admission.Admit(RegionId(2), "nonsense"));
-  EXPECT_TRUE(concurrency.max_ts().IsZero());
-}
-
 class FollowerReads : public testing::TxnStores {
  protected:
   static store::RequestHeader FromFollower() {

@@ -1,18 +1,20 @@
 #include "kv/txn_kv.h"
 
 #include <algorithm>
+#include <initializer_list>
 #include <iterator>
 #include <memory>
 #include <optional>
 #include <set>
 #include <type_traits>
 
-#include "base/mutex.h"
 #include "base/probe.h"
 #include "codec/keys.h"
 #include "codec/memcomparable.h"
+#include "kv/range_removal.h"
 #include "kv/safe_point.h"
 #include "kv/txn_walk.h"
+#include "store/busy_backoff.h"
 
 namespace rutile::kv {
 namespace {
@@ -97,27 +99,6 @@ std::vector<mvcc::KeyIsLocked> Merge(const store::Region& region,
   return all;
 }
 
-// Whether a command may remove it; as the store has it.
-std::optional<store::RegionError> RangeOutside(const store::Region& region,
-                                               const KeyBorders& range) {
-  if (region.Contains(range.lower) &&
-      (region.end_key.empty() || (!range.upper.empty() && range.upper <= region.end_key))) {
-    return std::nullopt;
-  }
-  return store::NotIn(region, range.lower);
-}
-
-// What the leader's store has locked in memory, where this is another.
-Status AddLocksOfLeader(const store::ReadView& data, const mvcc::View& view, Locks& locks) {
-  if (data.answer.empty()) return {};
-  RUTILE_ASSIGN_OR_RETURN(const Locks at_leader, DecodeLocks(data.answer));
-  RUTILE_SOMETIMES(!at_leader.empty(), "store: a follower's read meets a lock in leader's memory");
-  for (const auto& [key, lock] : at_leader) {
-    if (mvcc::Blocks(lock, view)) locks.insert_or_assign(key, lock);
-  }
-  return {};
-}
-
 // What a reader asks the leader; nothing where it has to be asked itself. `range()` is what is
 // read, of users' keys.
 template <class F>
@@ -132,54 +113,6 @@ KeyBorders RangeOf(const std::vector<std::string>& keys) {
   if (keys.empty()) return {};
   const auto [first, last] = std::minmax_element(keys.begin(), keys.end());
   return {.lower = *first, .upper = *last + '\0'};
-}
-
-// What the region has of it.
-std::optional<KeyBorders> Overlap(const store::Region& region, const KeyBorders& range) {
-  KeyBorders part{.lower = std::max(range.lower, region.start_key), .upper = range.upper};
-  const bool ends_first = part.upper.empty() || region.end_key < part.upper;
-  if (!region.end_key.empty() && ends_first) part.upper = region.end_key;
-  if (!part.upper.empty() && part.lower >= part.upper) return std::nullopt;
-  return part;
-}
-
-// Answers when so many parts of a removal have ended.
-class RangeRemoval {
- public:
-  RangeRemoval(std::size_t parts, TxnDone<RangeRemoved> done)
-      : left_(parts), done_(std::move(done)) {}
-
-  void End(RegionId region, TxnReply<RangeRemoved> reply) {
-    {
-      MutexLock lock(mutex_);
-      if (const auto* error = std::get_if<store::RegionError>(&reply)) {
-        failed_ =
-            Status(Code::kUnavailable, "region " + ToString(region) + ": " + ToString(*error));
-      }
-      if (--left_ > 0) return;
-    }
-    if (failed_.ok()) return done_(RangeRemoved{});
-    done_(failed_);
-  }
-
- private:
-  Mutex mutex_;
-  std::size_t left_ GUARDED_BY(mutex_);
-  // Nobody writes them any more when the last part has ended.
-  Status failed_;
-  TxnDone<RangeRemoved> done_;
-};
-
-store::Command Removal(const KeyBorders& range) {
-  store::Command command;
-  for (const engine::Family family :
-       {engine::Family::kLock, engine::Family::kWrite, engine::Family::kDefault}) {
-    command.mutations.push_back({.kind = store::Mutation::Kind::kDeleteRange,
-                                 .family = family,
-                                 .key = range.lower,
-                                 .value = range.upper});
-  }
-  return command;
 }
 
 // Hands on the answer, but where nobody can tell any more what became of an earlier attempt: that
@@ -200,6 +133,15 @@ TxnDone<T> UnlessForgotten(const char* what, std::shared_ptr<const bool> is_forg
 Status CheckTimestamp(const mvcc::View& view) {
   if (!view.at.IsZero()) return {};
   return Status(Code::kInvalidArgument, "a read at timestamp zero");
+}
+
+// Returns the highest of a request's timestamps. It skips the maximum, which means "the latest".
+mvcc::Timestamp HighestOf(std::initializer_list<mvcc::Timestamp> timestamps) {
+  mvcc::Timestamp highest;
+  for (const mvcc::Timestamp timestamp : timestamps) {
+    if (timestamp != mvcc::kMaxTimestamp) highest = std::max(highest, timestamp);
+  }
+  return highest;
 }
 
 }  // namespace
@@ -233,6 +175,27 @@ Status TxnKv::CheckLimit(std::uint64_t limit) const {
   return Status(Code::kInvalidArgument,
                 "a scan of " + std::to_string(limit) + " keys, the limit is " +
                     std::to_string(limits_.max_scan_limit) + " (option max-scan-limit)");
+}
+
+template <class T, class Call, class... Args>
+void TxnKv::VerifyAndRetry(mvcc::Timestamp timestamp, TxnDone<T> done, Call call,
+                           const store::RequestHeader& header, Args... args) {
+  ts_limit_.Verify(
+      timestamp, [this, call, retry = store::RequestHeader(header),
+                  deadline = DeadlineOf(header, store_.clock()), done = std::move(done),
+                  ... args = std::move(args)](Status status) mutable {
+        if (status.code() == Code::kUnavailable) {
+          return done(store::RegionError(store::ServerIsBusy{
+              .reason = std::string(status.message()), .backoff = store::kBusyBackoff}));
+        }
+        if (!status.ok()) return done(std::move(status));
+        if (deadline) {
+          retry.time_limit = *deadline - store_.clock().Now();
+          if (retry.time_limit <= Duration::zero())
+            return done(store::RegionError(store::TimeIsUp()));
+        }
+        (this->*call)(retry, std::move(args)..., std::move(done));
+      });
 }
 
 // --- Reads.
@@ -290,6 +253,10 @@ void TxnKv::Get(const store::RequestHeader& header, std::string key, mvcc::View 
   Status status = CheckKey(key);
   if (status.ok()) status = CheckTimestamp(view);
   if (!status.ok()) return Refuse(header, std::move(status), std::move(done));
+  if (const mvcc::Timestamp at = HighestOf({view.at}); !ts_limit_.Allows(at)) {
+    return VerifyAndRetry(at, std::move(done), &TxnKv::Get, header, std::move(key),
+                          std::move(view));
+  }
   using Reply = TxnReply<mvcc::ReadAnswer>;
   Locks locks = concurrency_.AdmitRead(view, {key});
   std::string question =
@@ -314,6 +281,10 @@ void TxnKv::BatchGet(const store::RequestHeader& header, std::vector<std::string
   Status status = CheckKeys(keys);
   if (status.ok()) status = CheckTimestamp(view);
   if (!status.ok()) return Refuse(header, std::move(status), std::move(done));
+  if (const mvcc::Timestamp at = HighestOf({view.at}); !ts_limit_.Allows(at)) {
+    return VerifyAndRetry(at, std::move(done), &TxnKv::BatchGet, header, std::move(keys),
+                          std::move(view));
+  }
   using Reply = TxnReply<Items>;
   Locks locks = concurrency_.AdmitRead(view, keys);
   std::string question = QuestionOf(header, view, [&] { return RangeOf(keys); });
@@ -355,6 +326,10 @@ void TxnKv::Scan(const store::RequestHeader& header, TxnScan scan, mvcc::View vi
   Status status = CheckLimit(scan.limit);
   if (status.ok()) status = CheckTimestamp(view);
   if (!status.ok()) return Refuse(header, std::move(status), std::move(done));
+  if (const mvcc::Timestamp at = HighestOf({view.at}); !ts_limit_.Allows(at)) {
+    return VerifyAndRetry(at, std::move(done), &TxnKv::Scan, header, std::move(scan),
+                          std::move(view));
+  }
   // A range in reverse: all of it, since the first in memory may be the last of the scan.
   Locks locks = scan.reverse ? concurrency_.AdmitScan(view, scan.end, scan.start, SIZE_MAX)
                              : concurrency_.AdmitScan(view, scan.start, scan.end, scan.limit);
@@ -373,6 +348,10 @@ void TxnKv::Walk(const store::RequestHeader& header, const KeyRange& range, mvcc
                  Walker walker, TxnDone<Walked> done) {
   if (Status status = CheckTimestamp(view); !status.ok()) {
     return Refuse(header, std::move(status), std::move(done));
+  }
+  if (const mvcc::Timestamp at = HighestOf({view.at}); !ts_limit_.Allows(at)) {
+    return VerifyAndRetry(at, std::move(done), &TxnKv::Walk, header, range, std::move(view),
+                          std::move(walker));
   }
   Locks locks = concurrency_.AdmitScan(view, range.lower, range.upper, SIZE_MAX);
   std::string question = QuestionOf(
@@ -396,6 +375,9 @@ void TxnKv::ScanLocks(const store::RequestHeader& header, mvcc::LockScan scan,
   constexpr std::size_t kMaxGcLockPage = 1024;
   if (Status status = CheckLimit(scan.limit); !status.ok() && scan.limit > kMaxGcLockPage) {
     return Refuse(header, std::move(status), std::move(done));
+  }
+  if (const mvcc::Timestamp at = HighestOf({scan.latest}); !ts_limit_.Allows(at)) {
+    return VerifyAndRetry(at, std::move(done), &TxnKv::ScanLocks, header, std::move(scan));
   }
   using Reply = TxnReply<std::vector<mvcc::KeyIsLocked>>;
   // Whoever does not find a lock here commits above `latest`. All of them: the engine may have as
@@ -558,6 +540,11 @@ void TxnKv::Prewrite(const store::RequestHeader& header, txn::PrewriteRequest re
                            " bytes, the limit is " + std::to_string(limits_.max_value_bytes) +
                            " (option max-value-bytes)"));
   }
+  const mvcc::Timestamp highest =
+      std::max(HighestOf({request.start, request.for_update}), request.min_commit);
+  if (!ts_limit_.Allows(highest)) {
+    return VerifyAndRetry(highest, std::move(done), &TxnKv::Prewrite, header, std::move(request));
+  }
   const bool chooses_commit = request.use_async_commit || request.try_one_phase;
   // As in Commit(): the earlier attempt may have been the whole commit.
   const bool may_be_committed = chooses_commit && header.is_retry;
@@ -605,6 +592,13 @@ void TxnKv::PessimisticLock(const store::RequestHeader& header, LockRequest requ
   for (const auto& key : request.lock.keys) {
     if (Status status = CheckKey(key.key); !status.ok()) return done(std::move(status));
   }
+  const txn::PessimisticLockRequest& lock = request.lock;
+  const mvcc::Timestamp highest =
+      std::max(HighestOf({lock.start, lock.for_update}), lock.min_commit);
+  if (!ts_limit_.Allows(highest)) {
+    return VerifyAndRetry(highest, std::move(done), &TxnKv::PessimisticLock, header,
+                          std::move(request));
+  }
   locks_->Lock(header, std::move(request), std::move(done));
 }
 
@@ -616,6 +610,9 @@ void TxnKv::PessimisticRollback(const store::RequestHeader& header,
 
 void TxnKv::Commit(const store::RequestHeader& header, txn::CommitRequest request,
                    TxnDone<txn::Outcome> done) {
+  if (const mvcc::Timestamp commit = request.commit; !ts_limit_.Allows(commit)) {
+    return VerifyAndRetry(commit, std::move(done), &TxnKv::Commit, header, std::move(request));
+  }
   // An earlier attempt may have committed, and what it wrote may be gone: a deletion, or what
   // others have written over. Then nobody can tell any more.
   const auto is_forgotten = std::make_shared<bool>(false);
@@ -638,6 +635,16 @@ void TxnKv::Rollback(const store::RequestHeader& header, txn::RollbackRequest re
   Act(header, std::move(request), txn::Rollback, std::move(done));
 }
 
+void TxnKv::Cleanup(const store::RequestHeader& header, txn::RollbackRequest request,
+                    TxnDone<txn::Outcome> done) {
+  const mvcc::Timestamp highest = HighestOf({request.start});
+  if (!ts_limit_.Allows(highest)) {
+    return VerifyAndRetry(highest, std::move(done), &TxnKv::Cleanup, header, std::move(request));
+  }
+  concurrency_.RaiseMaxTs(highest);
+  Rollback(header, std::move(request), std::move(done));
+}
+
 void TxnKv::Resolve(const store::RequestHeader& header, txn::ResolveRequest request,
                     TxnDone<txn::Outcome> done) {
   Act(header, std::move(request), txn::Resolve, std::move(done));
@@ -645,17 +652,34 @@ void TxnKv::Resolve(const store::RequestHeader& header, txn::ResolveRequest requ
 
 void TxnKv::CheckStatus(const store::RequestHeader& header, txn::StatusRequest request,
                         TxnDone<txn::StatusOutcome> done) {
+  const mvcc::Timestamp highest = HighestOf({request.start, request.caller, request.now});
+  if (!ts_limit_.Allows(highest)) {
+    return VerifyAndRetry(highest, std::move(done), &TxnKv::CheckStatus, header,
+                          std::move(request));
+  }
+  // Clients rely on this. Once a caller has seen that a lock has expired, a late prewrite of the
+  // transaction gets a commit timestamp above its max_commit_ts and falls back to two phases.
+  concurrency_.RaiseMaxTs(highest);
   Act(header, std::move(request), txn::CheckStatus, std::move(done));
 }
 
 void TxnKv::CheckSecondaryLocks(const store::RequestHeader& header,
                                 txn::SecondaryLocksRequest request,
                                 TxnDone<txn::SecondaryLocksOutcome> done) {
+  const mvcc::Timestamp highest = HighestOf({request.start});
+  if (!ts_limit_.Allows(highest)) {
+    return VerifyAndRetry(highest, std::move(done), &TxnKv::CheckSecondaryLocks, header,
+                          std::move(request));
+  }
+  concurrency_.RaiseMaxTs(highest);
   Act(header, std::move(request), txn::CheckSecondaryLocks, std::move(done));
 }
 
 void TxnKv::Heartbeat(const store::RequestHeader& header, txn::HeartbeatRequest request,
                       TxnDone<txn::HeartbeatOutcome> done) {
+  if (const mvcc::Timestamp commit = request.min_commit; !ts_limit_.Allows(commit)) {
+    return VerifyAndRetry(commit, std::move(done), &TxnKv::Heartbeat, header, std::move(request));
+  }
   Act(header, std::move(request), txn::Heartbeat, std::move(done));
 }
 
@@ -680,7 +704,7 @@ void TxnKv::DeleteRange(const store::RequestHeader& header, std::string_view sta
 
 void TxnKv::Remove(const store::RequestHeader& header, const KeyBorders& range,
                    TxnDone<RangeRemoved> done) {
-  store_.Write(header, Removal(range),
+  store_.Write(header, RemovalCommand(range),
                [this, range, locks = locks_, region = header.region,
                 done = std::move(done)](store::WriteOutcome outcome) mutable {
                  if (auto* error = std::get_if<store::RegionError>(&outcome)) {
@@ -709,6 +733,12 @@ void TxnKv::AskFlashback(FlashbackStep step, const store::RequestHeader& header,
                          RegionFlashback::Request request, TxnDone<FlashbackDone> done) {
   if (Status status = CheckRange(request.lower, request.upper); !status.ok()) {
     return done(std::move(status));
+  }
+  const mvcc::Timestamp highest = std::max(request.start, request.commit);
+  if (!ts_limit_.Allows(highest)) {
+    const auto call =
+        step == RegionFlashback::Prepare ? &TxnKv::PrepareFlashback : &TxnKv::Flashback;
+    return VerifyAndRetry(highest, std::move(done), call, header, std::move(request));
   }
   step({.store = store_, .scheduler = scheduler_, .locks = *locks_, .executor = executor_}, header,
        std::move(request), [done = std::move(done)](TxnScheduler::Ending ending) mutable {

@@ -16,6 +16,7 @@
 #include "base/task.h"
 #include "env/env.h"
 #include "kv/max_timestamp_sync.h"
+#include "kv/max_ts_limit.h"
 #include "kv/pessimistic_locks.h"
 #include "kv/region_flashback.h"
 #include "kv/resolved_timestamps.h"
@@ -50,6 +51,7 @@ struct TxnLimits {
   mvcc::InspectLimits inspect = {.records = 250'000, .bytes = std::size_t{16} << 20};
   TxnScheduler::Options scheduler = {};
   PessimisticLocks::Options locks = {};
+  MaxTsLimit::Options max_ts = {};
 };
 
 // The answer to a transactional call: a T, a region error, or a Status whose message is for the
@@ -102,6 +104,10 @@ struct InspectedKey {
 // by a fresh timestamp in each term (see MaxTimestampSync); until then transactions are prewritten
 // for two phases. All else is read at leaders only.
 //
+// A call is rejected if a timestamp that would raise max_ts, or become a commit timestamp, is too
+// far ahead of the oracle (see MaxTsLimit). Rollback and Resolve accept any timestamp, so that
+// every existing lock can be removed.
+//
 // Safe from any thread; `done` runs exactly once, possibly before the call returns.
 class TxnKv {
  public:
@@ -113,10 +119,11 @@ class TxnKv {
       : store_(store),
         executor_(executor),
         limits_(limits),
-        sync_(std::make_shared<MaxTimestampSync>(store, concurrency_, timestamps)),
-        resolved_(store, concurrency_, std::move(timestamps)),
+        ts_limit_(store.clock(), executor, std::move(timestamps), limits.max_ts),
+        sync_(std::make_shared<MaxTimestampSync>(store, concurrency_, ts_limit_.ObservedSource())),
+        resolved_(store, concurrency_, ts_limit_.ObservedSource()),
         scheduler_(store, executor, limits.scheduler),
-        admission_(std::make_shared<TxnReadAdmission>(concurrency_)),
+        admission_(std::make_shared<TxnReadAdmission>(concurrency_, ts_limit_)),
         locks_(std::make_shared<PessimisticLocks>(store, scheduler_, concurrency_, executor,
                                                   limits.locks)) {
     store.Watch(locks_);
@@ -158,6 +165,9 @@ class TxnKv {
               TxnDone<txn::Outcome> done);
   void Rollback(const store::RequestHeader& header, txn::RollbackRequest request,
                 TxnDone<txn::Outcome> done);
+  // Like Rollback(), on behalf of another transaction. It raises max_ts to the start timestamp.
+  void Cleanup(const store::RequestHeader& header, txn::RollbackRequest request,
+               TxnDone<txn::Outcome> done);
   void Resolve(const store::RequestHeader& header, txn::ResolveRequest request,
                TxnDone<txn::Outcome> done);
   void CheckStatus(const store::RequestHeader& header, txn::StatusRequest request,
@@ -222,6 +232,11 @@ class TxnKv {
   }
   Status CheckRange(std::string_view start, std::string_view end) const;
   Status CheckLimit(std::uint64_t limit) const;
+  // Postpones a call whose `timestamp` the limit does not allow yet. Once the oracle has confirmed
+  // it, runs `(this->*call)(header, args..., done)`; otherwise `done` gets the error.
+  template <class T, class Call, class... Args>
+  void VerifyAndRetry(mvcc::Timestamp timestamp, TxnDone<T> done, Call call,
+                      const store::RequestHeader& header, Args... args);
   using FlashbackStep = void (*)(RegionFlashback::Parts, const store::RequestHeader&,
                                  RegionFlashback::Request, RegionFlashback::Done);
   void AskFlashback(FlashbackStep step, const store::RequestHeader& header,
@@ -261,6 +276,7 @@ class TxnKv {
   Executor& executor_;
   TxnLimits limits_;
   txn::ConcurrencyManager concurrency_;
+  MaxTsLimit ts_limit_;
   const std::shared_ptr<MaxTimestampSync> sync_;  // The store knows it, as the last two, weakly.
   ResolvedTimestamps resolved_;
   TxnScheduler scheduler_;

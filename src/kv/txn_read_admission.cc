@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <utility>
 
+#include "base/probe.h"
 #include "codec/integers.h"
 #include "mvcc/records.h"
 
@@ -54,11 +55,22 @@ Result<Locks> DecodeLocks(std::string_view bytes) {
   return locks;
 }
 
+Status AddLocksOfLeader(const store::ReadView& data, const mvcc::View& view, Locks& locks) {
+  if (data.answer.empty()) return {};
+  RUTILE_ASSIGN_OR_RETURN(const Locks at_leader, DecodeLocks(data.answer));
+  RUTILE_SOMETIMES(!at_leader.empty(), "store: a follower's read meets a lock in leader's memory");
+  for (const auto& [key, lock] : at_leader) {
+    if (mvcc::Blocks(lock, view)) locks.insert_or_assign(key, lock);
+  }
+  return {};
+}
+
 std::string TxnReadAdmission::Admit(RegionId, std::string_view question) {
   const Result<ReadQuestion> asked = DecodeReadQuestion(question);
   if (!asked.ok()) return {};
-  return EncodeLocks(concurrency_.AdmitScan({.at = asked.value().at}, asked.value().lower,
-                                            asked.value().upper, SIZE_MAX));
+  const auto& [at, lower, upper] = asked.value();
+  if (at != mvcc::kMaxTimestamp && !limit_.AllowsFromFollower(at)) return {};
+  return EncodeLocks(concurrency_.AdmitScan({.at = at}, lower, upper, SIZE_MAX));
 }
 
 }  // namespace rutile::kv

@@ -5,6 +5,7 @@
 
 #include "base/ids.h"
 #include "base/status.h"
+#include "kv/max_ts_limit.h"
 #include "mvcc/types.h"
 #include "store/read_admission.h"
 #include "txn/concurrency_manager.h"
@@ -25,14 +26,21 @@ Result<ReadQuestion> DecodeReadQuestion(std::string_view bytes);
 std::string EncodeLocks(const txn::ConcurrencyManager::Locks& locks);
 Result<txn::ConcurrencyManager::Locks> DecodeLocks(std::string_view bytes);
 
-// Answers questions of readers as if they read here: see ConcurrencyManager. It outlives this.
+// Adds the locks of the leader's answer that block the reader. On a leader there is no answer.
+Status AddLocksOfLeader(const store::ReadView& data, const mvcc::View& view,
+                        txn::ConcurrencyManager::Locks& locks);
+
+// Answers questions of readers as if they read here: see ConcurrencyManager. A question with a
+// timestamp beyond the limit gets no answer, which fails the read. Both arguments outlive this.
 class TxnReadAdmission final : public store::ReadAdmission {
  public:
-  explicit TxnReadAdmission(txn::ConcurrencyManager& concurrency) : concurrency_(concurrency) {}
+  TxnReadAdmission(txn::ConcurrencyManager& concurrency, MaxTsLimit& limit)
+      : concurrency_(concurrency), limit_(limit) {}
   std::string Admit(RegionId region, std::string_view question) override;
 
  private:
   txn::ConcurrencyManager& concurrency_;
+  MaxTsLimit& limit_;
 };
 
 }  // namespace rutile::kv

@@ -364,20 +364,20 @@ void TxnService::Commit(const kvrpcpb::CommitRequest& request, kvrpcpb::CommitRe
 void TxnService::Cleanup(const kvrpcpb::CleanupRequest& request, kvrpcpb::CleanupResponse* response,
                          Finished done) {
   if (Refused(request, served_, response, done)) return;
-  txn_.Rollback(ToHeader(request.context()),
-                {.keys = {request.key()},
-                 .start = Timestamp(request.start_version()),
-                 .unless_alive_at = Timestamp(request.current_ts())},
-                Answer<txn::Outcome>(
-                    response, std::move(done),
-                    [](const txn::Outcome& outcome, kvrpcpb::CleanupResponse* out) {
-                      if (outcome.errors.empty()) return;
-                      const txn::KeyError& error = outcome.errors.front();
-                      if (const auto* committed = std::get_if<txn::AlreadyCommitted>(&error)) {
-                        return out->set_commit_version(committed->commit.value());
-                      }
-                      ToProto(error, out->mutable_error());
-                    }));
+  txn_.Cleanup(ToHeader(request.context()),
+               {.keys = {request.key()},
+                .start = Timestamp(request.start_version()),
+                .unless_alive_at = Timestamp(request.current_ts())},
+               Answer<txn::Outcome>(response, std::move(done),
+                                    [](const txn::Outcome& outcome, kvrpcpb::CleanupResponse* out) {
+                                      if (outcome.errors.empty()) return;
+                                      const txn::KeyError& error = outcome.errors.front();
+                                      if (const auto* committed =
+                                              std::get_if<txn::AlreadyCommitted>(&error)) {
+                                        return out->set_commit_version(committed->commit.value());
+                                      }
+                                      ToProto(error, out->mutable_error());
+                                    }));
 }
 
 void TxnService::BatchRollback(const kvrpcpb::BatchRollbackRequest& request,
