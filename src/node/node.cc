@@ -6,6 +6,7 @@
 #include "kv/lock_handover.h"
 #include "node/cluster_json.h"
 #include "node/status_json.h"
+#include "placement/keyspace_gc.h"
 
 namespace rutile::node {
 
@@ -235,7 +236,9 @@ void Node::OpenUpkeep(const Environment& environment) {
           .clock = environment.clock,
           .logger = environment.logger,
           .safe_point =
-              [this] { return mvcc::Timestamp(placement_state_->View()->gc_safe_point); }},
+              [this] {
+                return mvcc::Timestamp(placement::EffectiveGcSafePoint(*placement_state_->View()));
+              }},
       options_.garbage);
   comparison_ = std::make_shared<kv::ReplicaComparison>(
       kv::ReplicaComparison::Parts{.store = *store_,

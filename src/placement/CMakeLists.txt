@@ -4,6 +4,7 @@ rutile_library(placement
           settings.cc state.cc timestamp_oracle.cc timestamp_relay.cc told_regions.cc value_apply.cc
           value_commands.cc value_feed.cc value_watchers.cc values.cc wall_clocks.cc command_limits.cc value_budget.cc
           scheduling_rules.cc
+          keyspace_gc.cc
   DEPS base codec engine env store)
 
 rutile_test(placement

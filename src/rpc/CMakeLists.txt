@@ -46,6 +46,7 @@ rutile_library(rpc_services
           services/txn_safe_point.cc services/txn_service.cc services/value_stream.cc
           services/refused_calls.cc services/unsupported_calls.cc services/global_config_calls.cc
           services/duplicate_stream.cc
+          services/keyspace_gc_update.cc
   DEPS base codec env mvcc txn cop store kv placement proto rpc_seam)
 
 rutile_library(rpc

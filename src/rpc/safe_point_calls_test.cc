@@ -3,6 +3,7 @@
 
 #include <limits>
 
+#include "placement/keyspace_gc.h"
 #include "proto/etcd.pb.h"
 #include "proto/pdpb.pb.h"
 #include "rpc/placement_testing.h"
@@ -115,6 +116,31 @@ TEST_F(SafePointCallsTest, AServiceHoldsItBackUntilItWithdraws) {
   EXPECT_EQ(answer.min_safe_point(), 150u);
   EXPECT_EQ(SetService("gc_worker", kForEver, 200).min_safe_point(), 200u);
   EXPECT_THAT(GcState().gc_barriers(), SizeIs(0));
+}
+
+TEST_F(SafePointCallsTest, NoSafePointMovesFarAheadOfTheOracle) {
+  constexpr std::uint64_t kFuture = std::uint64_t{1} << 62;
+  const auto expect_rejected = [](const Status& status) {
+    EXPECT_EQ(status.code(), Code::kInvalidArgument);
+    EXPECT_THAT(std::string(status.message()), HasSubstr("ahead of the timestamp oracle"));
+  };
+  pdpb::UpdateGCSafePointRequest update;
+  update.set_safe_point(kFuture);
+  expect_rejected(
+      rig_.server.Refusal<pdpb::UpdateGCSafePointResponse>("/pdpb.PD/UpdateGCSafePoint", update));
+  pdpb::AdvanceTxnSafePointRequest advance;
+  advance.set_target(kFuture);
+  expect_rejected(rig_.server.Refusal<pdpb::AdvanceTxnSafePointResponse>(
+      "/pdpb.PD/AdvanceTxnSafePoint", advance));
+  EXPECT_EQ(GcState().txn_safe_point(), 0u);
+
+  // Older collectors write the transactions' safe point themselves.
+  etcdserverpb::PutRequest put;
+  put.set_key(kTxnSafePointKey);
+  put.set_value(std::to_string(kFuture));
+  rig_.server.Call<etcdserverpb::PutResponse>("/etcdserverpb.KV/Put", put);
+  EXPECT_THAT(ErrorOf(AdvanceGc(kFuture)), HasSubstr("ahead of the timestamp oracle"));
+  EXPECT_EQ(SafePoint(), 0u);
 }
 
 TEST_F(SafePointCallsTest, AServiceNeedsAName) {
@@ -242,6 +268,110 @@ TEST_F(SafePointCallsTest, OneKeyspaceAloneCannotBeCollected) {
   EXPECT_EQ(
       5u,
       Call<pdpb::AdvanceTxnSafePointResponse>("AdvanceTxnSafePoint", request).new_txn_safe_point());
+}
+
+TEST(KeyspaceGc, HasGoldenBytesAndRejectsTruncatedOnes) {
+  const std::string bytes = placement::EncodeKeyspaceGc(
+      {.txn_safe_point = 7, .gc_safe_point = 5, .barriers = {{"br", {8, 9}}}});
+  EXPECT_EQ(bytes, "\1\7\5\1\2br\10\11");
+  EXPECT_EQ(bytes, placement::EncodeKeyspaceGc(placement::DecodeKeyspaceGc(bytes).value()));
+  for (std::size_t size = 0; size < bytes.size(); ++size) {
+    EXPECT_FALSE(placement::DecodeKeyspaceGc(bytes.substr(0, size)).ok()) << size;
+  }
+}
+
+// The cluster has one keyspace with keyspace-level GC.
+class KeyspaceLevelGcTest : public SafePointCallsTest {
+ protected:
+  void SetUp() override {
+    Execute(placement::CreateKeyspace{.name = "own",
+                                      .config = {{"gc_management_type", "keyspace_level"}}});
+    id_ = placement::FindKeyspace(rig_.node.placement().View()->keyspaces, "own")->id;
+  }
+  void Execute(const placement::Command& command) {
+    Inbox<Result<std::string>> result;
+    rig_.node.placement().Execute(command, [&](auto outcome) { result.Put(std::move(outcome)); });
+    EXPECT_TRUE(result.Take().ok());
+  }
+  template <class Response, class Request>
+  Response CallInKeyspace(const std::string& method, Request request) {
+    request.mutable_keyspace_scope()->set_keyspace_id(id_);
+    return Call<Response>(method, request);
+  }
+  pdpb::AdvanceTxnSafePointResponse AdvanceOwnTxn(std::uint64_t target) {
+    pdpb::AdvanceTxnSafePointRequest request;
+    request.set_target(target);
+    return CallInKeyspace<pdpb::AdvanceTxnSafePointResponse>("AdvanceTxnSafePoint", request);
+  }
+  pdpb::AdvanceGCSafePointResponse AdvanceOwnGc(std::uint64_t target) {
+    pdpb::AdvanceGCSafePointRequest request;
+    request.set_target(target);
+    return CallInKeyspace<pdpb::AdvanceGCSafePointResponse>("AdvanceGCSafePoint", request);
+  }
+  pdpb::GCState OwnState() {
+    return CallInKeyspace<pdpb::GetGCStateResponse>("GetGCState", pdpb::GetGCStateRequest())
+        .gc_state();
+  }
+  std::uint64_t Effective() {
+    return placement::EffectiveGcSafePoint(*rig_.node.placement().View());
+  }
+
+  std::uint32_t id_ = 0;
+};
+
+TEST_F(KeyspaceLevelGcTest, ItsSafePointsAreIndependentOfTheClusters) {
+  AdvanceTxn(100);
+  EXPECT_TRUE(OwnState().is_keyspace_level_gc());
+  EXPECT_EQ(0u, OwnState().txn_safe_point());
+  EXPECT_EQ(200u, AdvanceOwnTxn(200).new_txn_safe_point());
+  EXPECT_EQ(100u, GcState().txn_safe_point());
+  etcdserverpb::RangeRequest saved;
+  saved.set_key("/keyspaces/tidb/" + std::to_string(id_) + kTxnSafePointKey);
+  const auto range = rig_.server.Call<etcdserverpb::RangeResponse>("/etcdserverpb.KV/Range", saved);
+  ASSERT_THAT(range.kvs(), SizeIs(1));
+  EXPECT_EQ("200", range.kvs(0).value());
+
+  EXPECT_THAT(ErrorOf(AdvanceOwnTxn(199)), HasSubstr("ErrDecreasingTxnSafePoint"));
+  EXPECT_THAT(ErrorOf(AdvanceOwnTxn(std::uint64_t{1} << 62)), HasSubstr("ahead of the timestamp"));
+  EXPECT_THAT(ErrorOf(AdvanceOwnGc(201)), HasSubstr("ErrGCSafePointExceedsTxnSafePoint"));
+  EXPECT_EQ(150u, AdvanceOwnGc(150).new_gc_safe_point());
+  const auto all = Call<pdpb::GetAllKeyspacesGCStatesResponse>(
+      "GetAllKeyspacesGCStates", pdpb::GetAllKeyspacesGCStatesRequest());
+  ASSERT_THAT(all.gc_states(), SizeIs(2));
+  EXPECT_EQ(0u, all.gc_states(0).gc_safe_point());
+  EXPECT_EQ(150u, all.gc_states(1).gc_safe_point());
+}
+
+TEST_F(KeyspaceLevelGcTest, ItsBarriersBlockOnlyItsOwnSafePoint) {
+  pdpb::SetGCBarrierRequest set;
+  set.set_barrier_id("dump");
+  set.set_barrier_ts(50);
+  set.set_ttl_seconds(1000);
+  EXPECT_EQ("", ErrorOf(CallInKeyspace<pdpb::SetGCBarrierResponse>("SetGCBarrier", set)));
+  EXPECT_THAT(OwnState().gc_barriers(), SizeIs(1));
+  EXPECT_EQ(100u, AdvanceTxn(100).new_txn_safe_point());
+  const auto blocked = AdvanceOwnTxn(100);
+  EXPECT_EQ(50u, blocked.new_txn_safe_point());
+  EXPECT_THAT(blocked.blocker_description(), HasSubstr("dump"));
+
+  pdpb::DeleteGCBarrierRequest remove;
+  remove.set_barrier_id("dump");
+  CallInKeyspace<pdpb::DeleteGCBarrierResponse>("DeleteGCBarrier", remove);
+  EXPECT_EQ(100u, AdvanceOwnTxn(100).new_txn_safe_point());
+  EXPECT_THAT(ErrorOf(CallInKeyspace<pdpb::SetGCBarrierResponse>("SetGCBarrier", set)),
+              HasSubstr("ErrGCBarrierTSBehindTxnSafePoint"));
+}
+
+TEST_F(KeyspaceLevelGcTest, StoresKeepItsVersionsUntilItIsArchived) {
+  Raise(100);
+  EXPECT_EQ(0u, Effective());
+  AdvanceOwnTxn(60);
+  AdvanceOwnGc(60);
+  EXPECT_EQ(60u, Effective());
+  Execute(placement::SetKeyspaceState{.id = id_, .state = placement::Keyspace::State::kDisabled});
+  EXPECT_EQ(60u, Effective());
+  Execute(placement::SetKeyspaceState{.id = id_, .state = placement::Keyspace::State::kArchived});
+  EXPECT_EQ(100u, Effective());
 }
 
 // As earlier versions have left it: the collector's wish stands above what a service needs.

@@ -7,12 +7,14 @@
 #include <utility>
 
 #include "proto/pdpb.pb.h"
+#include "rpc/services/keyspace_gc_update.h"
 #include "rpc/services/placement_call.h"
 #include "rpc/services/txn_safe_point.h"
 
 namespace rutile::rpc {
 namespace {
 
+using placement::KeyspaceGc;
 using placement::LowestSafePoint;
 using placement::Placement;
 using placement::ServiceSafePoint;
@@ -110,7 +112,7 @@ void FillBarrier(const std::string& id, const ServiceSafePoint& point, std::uint
   out->set_ttl_seconds(TimeLeft(point, now_ms));
 }
 
-// All keyspaces share one state of collection.
+// All keyspaces without keyspace-level GC share this state.
 void FillGcState(const State& state, bool with_barriers, std::uint64_t now_ms, pdpb::GCState* out) {
   out->mutable_keyspace_scope()->set_keyspace_id(kNoKeyspace);
   out->set_txn_safe_point(TxnSafePoint(state));
@@ -120,6 +122,25 @@ void FillGcState(const State& state, bool with_barriers, std::uint64_t now_ms, p
     if (point.expires_at <= now_ms / 1000 || service == placement::kGcWorker) continue;
     FillBarrier(service, point, now_ms, out->add_gc_barriers());
   }
+}
+
+void FillKeyspaceGc(std::uint32_t keyspace, const KeyspaceGc& gc, bool with_barriers,
+                    std::uint64_t now_ms, pdpb::GCState* out) {
+  out->mutable_keyspace_scope()->set_keyspace_id(keyspace);
+  out->set_is_keyspace_level_gc(true);
+  out->set_txn_safe_point(gc.txn_safe_point);
+  out->set_gc_safe_point(gc.gc_safe_point);
+  if (!with_barriers) return;
+  for (const auto& [id, point] : gc.barriers) {
+    if (point.expires_at > now_ms / 1000) FillBarrier(id, point, now_ms, out->add_gc_barriers());
+  }
+}
+
+bool HasOwnGcState(const State& state, const pdpb::KeyspaceScope& scope) {
+  if (scope.keyspace_case() != pdpb::KeyspaceScope::kKeyspaceId) return false;
+  const placement::Keyspace* keyspace =
+      placement::FindKeyspace(state.keyspaces, scope.keyspace_id());
+  return keyspace != nullptr && placement::HasKeyspaceLevelGc(*keyspace);
 }
 
 // Whoever looks or has needs may name any keyspace that exists. A collector may not: it would take
@@ -142,21 +163,39 @@ Status CheckKeyspace(const State& state, const pdpb::KeyspaceScope& scope, Scope
                     " (id: " + std::to_string(id) + ") where keyspace level GC is not enabled");
 }
 
-// A handler that gets the state, and requests whose keyspace can be meant.
+// Answers a request for a keyspace with keyspace-level GC. It may run more than once.
 template <class Request, class Response>
-void HandleScoped(Placement& placement, Methods* methods, std::string name, Scope kind,
+using KeyspaceHandler = Status (*)(const Request&, const State&, std::uint64_t now_ms, KeyspaceGc&,
+                                   Response*);
+
+// Registers a call that names a keyspace. `in_keyspace` handles keyspaces with their own GC state,
+// and `answer` all others that exist.
+template <class Request, class Response>
+void HandleScoped(Placement& placement, const Clock& clock, Methods* methods, std::string name,
+                  Scope kind, KeyspaceHandler<Request, Response> in_keyspace,
                   std::function<void(const Request&, const State&, Response*, Done)> answer) {
   HandlePlacementCall<Request, Response>(
       methods, placement.cluster(), std::move(name),
-      [&placement, kind, answer = std::move(answer)](const Request& request, Response* response,
-                                                     Done done) {
-        placement.CurrentView(
-            [&request, response, kind, answer, done = std::move(done)](Result<View> view) mutable {
-              if (!view.ok()) return done(view.status());
-              const Status scope = CheckKeyspace(*view.value(), request.keyspace_scope(), kind);
-              if (!scope.ok()) return RefuseInHeader(scope, response, done);
-              answer(request, *view.value(), response, std::move(done));
-            });
+      [&placement, &clock, kind, in_keyspace, answer = std::move(answer)](
+          const Request& request, Response* response, Done done) {
+        placement.CurrentView([&placement, &clock, &request, response, kind, in_keyspace, answer,
+                               done = std::move(done)](Result<View> view) mutable {
+          if (!view.ok()) return done(view.status());
+          if (HasOwnGcState(*view.value(), request.keyspace_scope())) {
+            return UpdateKeyspaceGc(
+                placement, request.keyspace_scope().keyspace_id(),
+                [&clock, &request, response, in_keyspace](const State& state, KeyspaceGc& gc) {
+                  return in_keyspace(request, state, clock.WallMillis(), gc, response);
+                },
+                [response, done = std::move(done)](const Status& status) mutable {
+                  if (status.ok()) return done();
+                  RefuseInHeader(status, response, done);
+                });
+          }
+          const Status scope = CheckKeyspace(*view.value(), request.keyspace_scope(), kind);
+          if (!scope.ok()) return RefuseInHeader(scope, response, done);
+          answer(request, *view.value(), response, std::move(done));
+        });
       });
 }
 
@@ -218,17 +257,51 @@ Status BarrierTooLate(std::uint64_t wanted, std::uint64_t safe_point) {
                     std::to_string(safe_point));
 }
 
-void SetBarrier(Placement& placement, std::uint64_t now_ms,
-                const pdpb::SetGCBarrierRequest& request, const State& state,
-                pdpb::SetGCBarrierResponse* response, Done done) {
+Status CheckBarrier(const pdpb::SetGCBarrierRequest& request, std::uint64_t txn_safe_point) {
   Status refusal = CheckBarrierId(request.barrier_id());
   if (request.ttl_seconds() <= 0) {
     refusal = Status(Code::kInvalidArgument,
                      "[PD:common:ErrInvalidArgument]a GC barrier needs a time to live, not " +
                          std::to_string(request.ttl_seconds()) + " seconds");
-  } else if (refusal.ok() && request.barrier_ts() < TxnSafePoint(state)) {
-    refusal = BarrierTooLate(request.barrier_ts(), TxnSafePoint(state));
+  } else if (refusal.ok() && request.barrier_ts() < txn_safe_point) {
+    refusal = BarrierTooLate(request.barrier_ts(), txn_safe_point);
   }
+  return refusal;
+}
+
+Status SetKeyspaceBarrier(const pdpb::SetGCBarrierRequest& request, const State& /*state*/,
+                          std::uint64_t now_ms, KeyspaceGc& gc,
+                          pdpb::SetGCBarrierResponse* response) {
+  // The barriers are part of one replicated value, whose size must stay bounded.
+  constexpr std::size_t kMaxStateBytes = std::size_t{64} << 10;
+  RUTILE_RETURN_IF_ERROR(CheckBarrier(request, gc.txn_safe_point));
+  std::erase_if(gc.barriers,
+                [&](const auto& one) { return one.second.expires_at <= now_ms / 1000; });
+  const ServiceSafePoint point = {.safe_point = request.barrier_ts(),
+                                  .expires_at = ExpiryAfter(request.ttl_seconds(), now_ms)};
+  gc.barriers[request.barrier_id()] = point;
+  if (placement::EncodeKeyspaceGc(gc).size() > kMaxStateBytes) {
+    return Status(Code::kResourceExhausted,
+                  "the GC barriers of a keyspace are limited to 64 KiB; delete some");
+  }
+  FillBarrier(request.barrier_id(), point, now_ms, response->mutable_new_barrier_info());
+  return {};
+}
+
+Status DeleteKeyspaceBarrier(const pdpb::DeleteGCBarrierRequest& request, const State& /*state*/,
+                             std::uint64_t now_ms, KeyspaceGc& gc,
+                             pdpb::DeleteGCBarrierResponse* response) {
+  RUTILE_RETURN_IF_ERROR(CheckBarrierId(request.barrier_id()));
+  if (const auto deleted = gc.barriers.extract(request.barrier_id())) {
+    FillBarrier(deleted.key(), deleted.mapped(), now_ms, response->mutable_deleted_barrier_info());
+  }
+  return {};
+}
+
+void SetBarrier(Placement& placement, std::uint64_t now_ms,
+                const pdpb::SetGCBarrierRequest& request, const State& state,
+                pdpb::SetGCBarrierResponse* response, Done done) {
+  const Status refusal = CheckBarrier(request, TxnSafePoint(state));
   if (!refusal.ok()) return RefuseInHeader(refusal, response, done);
   const ServiceSafePoint point = {.safe_point = request.barrier_ts(),
                                   .expires_at = ExpiryAfter(request.ttl_seconds(), now_ms)};
@@ -268,20 +341,29 @@ void DeleteBarrier(Placement& placement, std::uint64_t now_ms,
 
 void RegisterBarriers(Placement& placement, const Clock& clock, Methods* methods) {
   HandleScoped<pdpb::SetGCBarrierRequest, pdpb::SetGCBarrierResponse>(
-      placement, methods, "/pdpb.PD/SetGCBarrier", Scope::kAny,
+      placement, clock, methods, "/pdpb.PD/SetGCBarrier", Scope::kAny, SetKeyspaceBarrier,
       [&placement, &clock](const auto& request, const State& state, auto* response, Done done) {
         SetBarrier(placement, clock.WallMillis(), request, state, response, std::move(done));
       });
   HandleScoped<pdpb::DeleteGCBarrierRequest, pdpb::DeleteGCBarrierResponse>(
-      placement, methods, "/pdpb.PD/DeleteGCBarrier", Scope::kAny,
+      placement, clock, methods, "/pdpb.PD/DeleteGCBarrier", Scope::kAny, DeleteKeyspaceBarrier,
       [&placement, &clock](const auto& request, const State& state, auto* response, Done done) {
         DeleteBarrier(placement, clock.WallMillis(), request, state, response, std::move(done));
       });
 }
 
+Status GetKeyspaceGcState(const pdpb::GetGCStateRequest& request, const State& /*state*/,
+                          std::uint64_t now_ms, KeyspaceGc& gc,
+                          pdpb::GetGCStateResponse* response) {
+  FillKeyspaceGc(request.keyspace_scope().keyspace_id(), gc, !request.exclude_gc_barriers(), now_ms,
+                 response->mutable_gc_state());
+  if (request.include_global_gc_barriers()) response->mutable_global_gc_barriers();
+  return {};
+}
+
 void RegisterGcStates(Placement& placement, const Clock& clock, Methods* methods) {
   HandleScoped<pdpb::GetGCStateRequest, pdpb::GetGCStateResponse>(
-      placement, methods, "/pdpb.PD/GetGCState", Scope::kAny,
+      placement, clock, methods, "/pdpb.PD/GetGCState", Scope::kAny, GetKeyspaceGcState,
       [&clock](const auto& request, const State& state, auto* response, Done done) {
         FillGcState(state, !request.exclude_gc_barriers(), clock.WallMillis(),
                     response->mutable_gc_state());
@@ -294,6 +376,13 @@ void RegisterGcStates(Placement& placement, const Clock& clock, Methods* methods
           placement, [&clock](const auto& request, const State& state, auto* response) {
             FillGcState(state, !request.exclude_gc_barriers(), clock.WallMillis(),
                         response->add_gc_states());
+            for (const auto& [id, keyspace] : state.keyspaces) {
+              if (!placement::HasKeyspaceLevelGc(keyspace)) continue;
+              const Result<KeyspaceGc> gc = placement::LoadKeyspaceGc(state, id);
+              if (!gc.ok()) return Status(gc.status());
+              FillKeyspaceGc(id, gc.value(), !request.exclude_gc_barriers(), clock.WallMillis(),
+                             response->add_gc_states());
+            }
             return Status();
           }));
 }
@@ -320,20 +409,43 @@ Status Decreasing(const std::string& kind, const std::string& name, std::uint64_
 }
 
 // Why the stores' safe point cannot be raised to `target`.
-Status CheckGcTarget(const State& state, std::uint64_t target) {
-  const std::uint64_t present = state.gc_safe_point;
+Status CheckGcTarget(std::uint64_t present, std::uint64_t txn_safe_point, std::uint64_t target) {
   if (target < present) return Decreasing("GC", "GC", present, target);
-  if (target <= TxnSafePoint(state)) return {};
+  if (target <= txn_safe_point) return {};
   return Status(Code::kInvalidArgument,
                 "[PD:gc:ErrGCSafePointExceedsTxnSafePoint]trying to update GC safe point to a too "
                 "large value that exceeds the txn safe point, " +
                     ValuesOf(present, target) +
-                    ", current txn safe point: " + std::to_string(TxnSafePoint(state)));
+                    ", current txn safe point: " + std::to_string(txn_safe_point));
+}
+
+Status AdvanceKeyspaceTxnSafePoint(const pdpb::AdvanceTxnSafePointRequest& request,
+                                   const State& state, std::uint64_t now_ms, KeyspaceGc& gc,
+                                   pdpb::AdvanceTxnSafePointResponse* response) {
+  const std::uint64_t target = request.target();
+  if (target < gc.txn_safe_point) return Decreasing("Txn", "txn", gc.txn_safe_point, target);
+  RUTILE_RETURN_IF_ERROR(CheckSafePointTarget(state, target, now_ms / 1000));
+  const std::optional<Blocker> blocker = FindBarrier(gc.barriers, target, now_ms / 1000);
+  response->set_old_txn_safe_point(gc.txn_safe_point);
+  gc.txn_safe_point = std::max(gc.txn_safe_point, blocker ? blocker->point.safe_point : target);
+  response->set_new_txn_safe_point(gc.txn_safe_point);
+  response->set_blocker_description(blocker ? blocker->description : "");
+  return {};
+}
+
+Status AdvanceKeyspaceGcSafePoint(const pdpb::AdvanceGCSafePointRequest& request,
+                                  const State& /*state*/, std::uint64_t /*now_ms*/, KeyspaceGc& gc,
+                                  pdpb::AdvanceGCSafePointResponse* response) {
+  RUTILE_RETURN_IF_ERROR(CheckGcTarget(gc.gc_safe_point, gc.txn_safe_point, request.target()));
+  response->set_old_gc_safe_point(std::exchange(gc.gc_safe_point, request.target()));
+  response->set_new_gc_safe_point(gc.gc_safe_point);
+  return {};
 }
 
 void RegisterAdvances(Placement& placement, const Clock& clock, Methods* methods) {
   HandleScoped<pdpb::AdvanceTxnSafePointRequest, pdpb::AdvanceTxnSafePointResponse>(
-      placement, methods, "/pdpb.PD/AdvanceTxnSafePoint", Scope::kCollector,
+      placement, clock, methods, "/pdpb.PD/AdvanceTxnSafePoint", Scope::kCollector,
+      AdvanceKeyspaceTxnSafePoint,
       [&placement, &clock](const auto& request, const State&, auto* response, Done done) {
         AdvanceTxnSafePoint(
             placement, request.target(), clock.WallMillis() / 1000,
@@ -353,9 +465,13 @@ void RegisterAdvances(Placement& placement, const Clock& clock, Methods* methods
             });
       });
   HandleScoped<pdpb::AdvanceGCSafePointRequest, pdpb::AdvanceGCSafePointResponse>(
-      placement, methods, "/pdpb.PD/AdvanceGCSafePoint", Scope::kCollector,
-      [&placement](const auto& request, const State& state, auto* response, Done done) {
-        const Status refusal = CheckGcTarget(state, request.target());
+      placement, clock, methods, "/pdpb.PD/AdvanceGCSafePoint", Scope::kCollector,
+      AdvanceKeyspaceGcSafePoint,
+      [&placement, &clock](const auto& request, const State& state, auto* response, Done done) {
+        Status refusal = CheckGcTarget(state.gc_safe_point, TxnSafePoint(state), request.target());
+        if (refusal.ok()) {
+          refusal = CheckSafePointTarget(state, request.target(), clock.WallMillis() / 1000);
+        }
         if (!refusal.ok()) return RefuseInHeader(refusal, response, done);
         response->set_old_gc_safe_point(state.gc_safe_point);
         RaiseGcSafePoint(placement, request.target(),

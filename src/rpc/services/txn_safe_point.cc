@@ -63,6 +63,9 @@ class Advance : public std::enable_shared_from_this<Advance> {
 
  private:
   void Take(const State& state) {
+    if (Status status = CheckSafePointTarget(state, target_, now_seconds_); !status.ok()) {
+      return done_(std::move(status));
+    }
     const std::uint64_t present = TxnSafePoint(state);
     move_ = {.before = present, .after = std::max(present, target_), .blocker = {}};
     move_.blocker = FindBlocker(state, move_.after, now_seconds_);
@@ -123,20 +126,39 @@ std::uint64_t TxnSafePoint(const State& state) {
   return std::max(state.gc_safe_point, value == state.values.end() ? 0 : NumberOf(value->second));
 }
 
+Status CheckSafePointTarget(const State& state, std::uint64_t target, std::uint64_t now_seconds) {
+  constexpr std::uint64_t kMaxDriftMs = 60'000;
+  // No timestamp is above the replicated bound. The bound lags the clock while nobody asks for one.
+  const std::uint64_t now_ms = std::max(state.timestamp_bound_ms, now_seconds * 1000);
+  const std::uint64_t target_ms = target >> placement::Timestamp::kLogicalBits;
+  if (target_ms <= now_ms + kMaxDriftMs) return {};
+  return Status(Code::kInvalidArgument,
+                "safe point " + std::to_string(target) + " is " +
+                    std::to_string((target_ms - now_ms) / 1000) +
+                    " s ahead of the timestamp oracle, and no transaction could start until then; "
+                    "use a timestamp from the past");
+}
+
 bool IsCollectedByTidb(const State& state) {
   // Its first start writes it, and without a lease.
   return state.values.find("/tidb/ddl/global_schema_version") != state.values.end();
 }
 
-std::optional<Blocker> FindBlocker(const State& state, std::uint64_t target,
-                                   std::uint64_t now_seconds) {
+std::optional<Blocker> FindBarrier(const std::map<std::string, ServiceSafePoint>& barriers,
+                                   std::uint64_t target, std::uint64_t now_seconds) {
   std::optional<Blocker> lowest;
-  for (const auto& [service, point] : state.service_safe_points) {
+  for (const auto& [service, point] : barriers) {
     if (service == placement::kGcWorker || point.expires_at <= now_seconds) continue;
     if (point.safe_point >= (lowest ? lowest->point.safe_point : target)) continue;
     lowest = Blocker{.name = service, .point = point};
   }
   if (lowest) lowest->description = Describe(lowest->name, lowest->point, now_seconds);
+  return lowest;
+}
+
+std::optional<Blocker> FindBlocker(const State& state, std::uint64_t target,
+                                   std::uint64_t now_seconds) {
+  std::optional<Blocker> lowest = FindBarrier(state.service_safe_points, target, now_seconds);
   for (auto at = state.values.lower_bound(std::string(kOldestStarts));
        at != state.values.end() && at->first.starts_with(kOldestStarts); ++at) {
     const std::uint64_t start = NumberOf(at->second);

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -32,9 +33,18 @@ struct Blocker {
 // cluster's own rounds must not decide that, also while no TiDB runs.
 bool IsCollectedByTidb(const placement::State& state);
 
+// Returns the lowest unexpired barrier below `target`, if there is one.
+std::optional<Blocker> FindBarrier(
+    const std::map<std::string, placement::ServiceSafePoint>& barriers, std::uint64_t target,
+    std::uint64_t now_seconds);
 // Who needs the oldest of what lies below `target`, if anybody does.
 std::optional<Blocker> FindBlocker(const placement::State& state, std::uint64_t target,
                                    std::uint64_t now_seconds);
+
+// Rejects a safe point more than a minute ahead of the timestamp oracle. Safe points never
+// decrease, so such a value would make the cluster refuse all transactions until then.
+Status CheckSafePointTarget(const placement::State& state, std::uint64_t target,
+                            std::uint64_t now_seconds);
 
 // What came of raising the transactions' safe point.
 struct TxnSafePointMove {
