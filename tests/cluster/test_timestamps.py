@@ -1,5 +1,6 @@
 """Timestamps that clients choose cannot hide other clients' commits."""
 import wire
+from features import without
 from harness import ClusterTest, wait_until
 
 CONTEXT = (1, wire.message((1, 2)))  # The first region of users' keys.
@@ -7,6 +8,7 @@ DAY = 86_400_000 << 18
 ABORT = 3  # The field of kvrpcpb.KeyError.
 
 
+@without('keyspaces')  # It builds API V1 requests by hand.
 class ClientTimestamps(ClusterTest):
     def setUp(self):
         super().setUp()
