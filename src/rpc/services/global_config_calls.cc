@@ -62,8 +62,9 @@ Result<placement::ValueTxn> GlobalConfigTxn(const pdpb::StoreGlobalConfigRequest
 Status AddGlobalConfigItems(const placement::State& state, placement::ValueKeys keys,
                             const std::string* name, std::size_t* bytes,
                             pdpb::LoadGlobalConfigResponse* response) {
-  const placement::ValueOutcome outcome =
-      placement::ReadTxn(state.values, Alone(placement::ReadValues{.keys = std::move(keys)}));
+  RUTILE_ASSIGN_OR_RETURN(
+      const placement::ValueOutcome outcome,
+      placement::ReadTxn(state.values, Alone(placement::ReadValues{.keys = std::move(keys)})));
   RUTILE_RETURN_IF_ERROR(ToStatus(outcome.error));
   response->set_revision(outcome.revision);
   for (const placement::ValuePtr& pair : outcome.result.results.front().pairs) {

@@ -84,9 +84,9 @@ void FillCreated(const KeyspaceOutcome& outcome, CreateKeyspaceResponse* respons
 
 Status CheckNewKeyspace(const CreateKeyspaceRequest& request) {
   // Every node keeps the config of every keyspace in memory.
-  constexpr std::size_t kMaxRequestBytes = 16 << 10;
+  constexpr std::size_t kMaxKeyspaceRequestBytes = 16 << 10;
   RUTILE_RETURN_IF_ERROR(placement::CheckKeyspaceName(request.name()));
-  if (request.ByteSizeLong() > kMaxRequestBytes) {
+  if (request.ByteSizeLong() > kMaxKeyspaceRequestBytes) {
     return Status(Code::kInvalidArgument, "the config of a keyspace may have 16 KiB at most");
   }
   for (const auto& entry : request.config()) {
