@@ -47,6 +47,12 @@ class LoadStream final : public TypedStreamHandler<import_sstpb::WriteRequest> {
     if (const auto why = Unserved(context, served_, codec::KeyMode::kTransactional)) {
       return Status(Code::kInvalidArgument, *why);
     }
+    // The description is kept outside of the quota for imports. It can hold two boundary keys.
+    constexpr std::size_t kMaxMetaBytes = std::size_t{256} << 10;
+    constexpr std::size_t kMaxUuidBytes = 256;
+    if (meta.uuid().size() > kMaxUuidBytes || meta.ByteSizeLong() > kMaxMetaBytes) {
+      return Status(Code::kInvalidArgument, "the SST's metadata or its UUID is too large");
+    }
     meta_ = meta;
     load_ = imports_.Begin(RegionId(meta.region_id()));
     return {};

@@ -281,12 +281,14 @@ void TxnService::BufferBatchGet(const kvrpcpb::BufferBatchGetRequest& request,
 void TxnService::BroadcastTxnStatus(const kvrpcpb::BroadcastTxnStatusRequest& request,
                                     kvrpcpb::BroadcastTxnStatusResponse* /*response*/,
                                     Finished done) {
+  // The cache holds no more hints than this, and each eviction searches all of it.
+  int hints_left = 4096;
   for (const kvrpcpb::TxnStatus& status : request.txn_status()) {
     const Timestamp start(status.start_ts());
     const Timestamp bound(std::max(status.min_commit_ts(), status.commit_ts()));
     if (status.is_completed()) {
       txn_.statuses().Forget(start);
-    } else if (bound > start) {
+    } else if (bound > start && hints_left-- > 0) {
       txn_.statuses().Tell(start, bound);
     }
   }
