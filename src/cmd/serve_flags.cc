@@ -125,16 +125,13 @@ Status SetWatchfulness(ServeFlags* flags) {
                 said + ": nodes know each other by a secret; give each the same --secret-file");
 }
 
-constexpr std::uint64_t kMinQueryMemoryBytes = std::uint64_t{16} << 20;
-constexpr std::uint64_t kMaxQueryMemoryBytes = std::uint64_t{1} << 40;
-
 // So that a node lives where there is little. A quarter of the memory is for what is read, a
 // quarter at most for the log, a fifth at most for writes that are not in files yet (six buffers).
 // Queries may take another quarter.
 // The rest is for connections, and for the system, which keeps files in memory, too.
 void FitMemory(std::uint64_t memory, ServerOptions* server) {
   server->block_cache_bytes = memory / 4;
-  server->query_memory_bytes = std::clamp(memory / 4, kMinQueryMemoryBytes, kMaxQueryMemoryBytes);
+  server->query_memory_bytes = memory / 4;
   server->write_buffer_bytes = std::min(server->write_buffer_bytes, memory / 32);
   server->replica.log_memory_bytes = std::min(server->replica.log_memory_bytes, memory / 4);
 }
@@ -158,7 +155,7 @@ void AddLimits(CLI::App* serve, ServerOptions* server) {
   serve
       ->add_option("--query-memory-bytes", server->query_memory_bytes,
                    "Memory for all coprocessor queries; a quarter of the memory if not given")
-      ->check(CLI::Range(kMinQueryMemoryBytes, kMaxQueryMemoryBytes))
+      ->check(CLI::NonNegativeNumber)
       ->capture_default_str();
   AddLive(serve, "--max-key-bytes", &server->raw.max_key_bytes, "Longest key")
       ->check(CLI::NonNegativeNumber);

@@ -48,6 +48,8 @@ std::vector<SettingRange> AllSettingRanges(std::uint64_t memory_bytes) {
       {.name = "memory-locks-bytes", .max = 100 * kMiB},
       {.name = "merge-after-seconds", .max = kTenYearsSeconds},
       {.name = "processors", .min = 1, .max = 4096},
+      {.name = "query-memory-bytes", .min = 16 * kMiB, .max = max_memory,
+       .note = "at most three quarters of the node's memory"},
       {.name = "region-bytes", .min = 4 * kKiB, .max = kKiB * kGiB, .allows_zero = true,
        .tolerated_min = 1, .excess = Excess::kLowered},
       {.name = "replace-after-seconds", .min = 2, .max = kTenYearsSeconds, .tolerated_min = 1,

@@ -4,6 +4,7 @@ import struct
 from concurrent.futures import ThreadPoolExecutor
 
 import harness
+from features import without
 from harness import ClusterTest, Node, wait_until
 from wire import call, fields, message
 
@@ -57,6 +58,8 @@ class CappedNode(Node):
             return int(status.read().split('VmHWM:')[1].split()[0]) * 1024
 
 
+# The coprocessor does not serve keyspaces, and the rows must stay in one region.
+@without('keyspaces', 'tiny-regions')
 class QueryMemory(ClusterTest):
     def setUp(self):
         super().setUp()
