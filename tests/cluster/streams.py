@@ -5,7 +5,7 @@ import zlib
 from typing import NamedTuple
 
 from harness import PATIENCE_SECONDS
-from wire import _frame, _literal
+from wire import _frame, _literal, connect, credentials
 
 _DATA, _HEADERS, _RESET, _SETTINGS, _PING, _WINDOW = 0, 1, 3, 4, 6, 8
 _END_STREAM, _ACK, _END_HEADERS = 1, 1, 4
@@ -29,8 +29,7 @@ def framed(request, compress=False):
 
 class Connection:
     def __init__(self, address):
-        host, port = address.rsplit(':', 1)
-        self._socket = socket.create_connection((host, int(port)), timeout=PATIENCE_SECONDS)
+        self._socket = connect(address, PATIENCE_SECONDS)
         self._socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self._reader = self._socket.makefile('rb', buffering=1 << 20)
         self._windows = {0: _FIRST_WINDOW}
@@ -59,7 +58,7 @@ class Connection:
         stream = 2 * len(self._replies) + 1
         self._replies[stream], self._windows[stream] = Reply(None, 0, b''), self._first_window
         headers = ((':method', 'POST'), (':scheme', 'http'), (':path', method), ('content-type', 'application/grpc'),
-                   ('grpc-encoding', 'deflate'))
+                   ('grpc-encoding', 'deflate'), *credentials())
         self._socket.sendall(_frame(_HEADERS, _END_HEADERS, stream, b''.join(_literal(*one) for one in headers)))
         sent = 0
         while sent < len(body) and self._replies[stream].status is None:

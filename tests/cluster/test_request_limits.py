@@ -11,6 +11,7 @@ import resource
 import tarfile
 
 import protos
+from features import without
 from harness import ClusterTest, free_port, page, run, wait_until
 from streams import Connection, framed
 from wire import fields, message
@@ -80,6 +81,7 @@ METHODS = {
     BATCH: {},
     '/import_sstpb.ImportSST/SwitchMode': {},
     '/import_sstpb.ImportSST/Write': {},
+    '/import_sstpb.ImportSST/DuplicateDetect': {},
     '/import_sstpb.ImportSST/Ingest': {},
     '/import_sstpb.ImportSST/MultiIngest': {},
     **{PD + name: {} for name in '''
@@ -88,6 +90,8 @@ METHODS = {
         ScatterRegion GetOperator GetGCSafePoint UpdateGCSafePoint AdvanceGCSafePoint AdvanceTxnSafePoint
         DeleteGCBarrier GetGCState GetAllKeyspacesGCStates SetExternalTimestamp GetExternalTimestamp
         GetMinTS'''.split()},
+    PD + 'StoreGlobalConfig': {},
+    PD + 'LoadGlobalConfig': {},
     PD + 'Tso': {'count': 2**32 - 1},
     PD + 'AllocID': {'count': 2**32 - 1},
     PD + 'UpdateServiceGCSafePoint': {'TTL': 100},
@@ -110,6 +114,8 @@ METHODS = {
         ListResourceGroups GetResourceGroup AddResourceGroup ModifyResourceGroup DeleteResourceGroup
         AcquireTokenBuckets'''.split()},
     '/grpc.health.v1.Health/Check': {},
+    '/backup.Backup/backup': {},
+    '/cdcpb.ChangeData/EventFeedV2': {},
     '/rutile.Backup/Cut': {},
     '/rutile.Backup/Export': {'timestamp': 9, 'page_bytes': 2**62},
     **{'/rutile.Operator/' + name: {}
@@ -153,6 +159,7 @@ def inflations(type_name, depth=2):
                 yield f'{what} in {name}', message((field.number, encoded))
 
 
+@without('keyspaces', 'tiny-regions')  # Requests have keys without a prefix, and name the first region.
 class CappedNodeTest(ClusterTest):
     def start(self, directory='data', **named):
         self.status_port = free_port()
@@ -251,6 +258,7 @@ class Amplification(CappedNodeTest):
         self.assertNotIn(2, fields(self.call(ETCD + 'Range', key=b'q').head))
         self.assert_healthy()
 
+    @without('encryption', 'tls', 'access')  # The directory was written without them.
     def test_a_node_starts_with_a_fatal_transaction_in_its_log(self):
         with tarfile.open(FATAL_LOG) as tar:
             tar.extractall(self.scratch)
