@@ -6,6 +6,7 @@ import socket
 import subprocess
 
 import wire
+from features import without
 from harness import PATIENCE_SECONDS, ClusterTest, free_port, page, run, wait_until
 
 MAX_BODY = 1 << 20
@@ -41,6 +42,7 @@ def chunked(body, head=BUNDLES):
     return head + b'Transfer-Encoding: chunked\r\n\r\n' + b''.join(b'%x\r\n%s\r\n' % (len(p), p) for p in pieces)
 
 
+@without('tls', 'access')  # The tests use plain sockets, and send changes to the status port.
 class BothPorts(ClusterTest):
     def start(self, *flags):
         status_port = free_port()
@@ -138,11 +140,12 @@ class BothPorts(ClusterTest):
         self.assertEqual(post(b'[]', '-H', 'Origin: null'), b'403')
 
 
+@without('tls', 'access')  # The tests use plain sockets.
 class PdRoutes(ClusterTest):
     def test_regions_are_listed_with_limits_and_hex_keys(self):
         node = self.serving()
         self.assert_ok(run('put', 'k', 'v', at=node.address))
-        wire.call(node.address, '/pdpb.PD/SplitRegions', wire.message(*[(2, b'k%02d' % i) for i in range(19)]))
+        wire.split_at(node.address, [f'k{i:02}' for i in range(19)])
 
         def get(route):
             return json.loads(page(node.port, '/pd/api/v1/' + route))
@@ -155,17 +158,46 @@ class PdRoutes(ClusterTest):
         found = get(f'regions/key?key={start}&end_key={end}&format=hex')['regions']
         self.assertEqual([region['id'] for region in found], [region['id'] for region in regions[5:8]])
 
+
+class AnyFeatures(ClusterTest):
+    """These tests use curl, with TLS and a token if those features are on."""
+
+    def curl(self, node, route, *flags, body=None):
+        """Returns the status and the body."""
+        url = f'http://{node.address}/pd/api/v1/{route}'
+        if 'RUTILE_TLS_CA' in os.environ:
+            url = url.replace('http', 'https', 1)
+            flags += ('--cacert', os.environ['RUTILE_TLS_CA'], '--cert', os.environ['RUTILE_TLS_CERT'],
+                      '--key', os.environ['RUTILE_TLS_KEY'])
+        for name, value in wire.credentials():
+            flags += ('-H', f'{name}: {value}')
+        if body is not None:
+            flags += ('--data-binary', '@-')
+        output = subprocess.run(['curl', '-s', '--noproxy', '*', '-w', '%{http_code}', *flags, url],
+                                input=body, capture_output=True, timeout=PATIENCE_SECONDS).stdout
+        return int(output[-3:]), output[:-3]
+
+    def test_large_requests_and_responses_pass_over_http1(self):
+        node = self.serving()
+        rule = json.loads(PAUSE)
+        rule['data'][0]['end_key'] = '7' * 400_000
+        flags = ('--http1.1', '-H', 'Transfer-Encoding: chunked', '-H', 'Expect: 100-continue')
+        body = json.dumps(rule).encode()
+        wait_until('the pause', lambda: self.curl(node, 'config/region-label/rule', *flags, body=body)[0] == 200)
+        self.assertEqual(json.loads(self.curl(node, 'config/region-label/rules', '--http1.1')[1])[0]['data'],
+                         rule['data'])
+        self.assertEqual(self.curl(node, 'config/region-label/rule', *flags, body=bytes(2 * MAX_BODY))[0], 413)
+
     def test_every_node_knows_pauses_and_the_resolved_timestamps_of_all_stores(self):
         nodes = self.serving_cluster()
         self.assert_ok(run('put', 'k', 'v', at=nodes[0].address))
-        pause = sized(PAUSE, b'POST /pd/api/v1/config/region-label/rule HTTP/1.1\r\n')
-        wait_until('the pause to be taken', lambda: exchange(nodes[0].port, pause)[0] == 200)
+        wait_until('the pause', lambda: self.curl(nodes[0], 'config/region-label/rule', body=PAUSE)[0] == 200)
         for node in nodes:
-            rules = json.loads(page(node.port, '/pd/api/v1/config/region-label/rules'))
+            rules = json.loads(self.curl(node, 'config/region-label/rules')[1])
             self.assertEqual([rule['id'] for rule in rules], ['load'])
 
         def resolved(after):
-            answer = json.loads(page(nodes[1].port, '/pd/api/v1/min-resolved-ts?scope=cluster'))
+            answer = json.loads(self.curl(nodes[1], 'min-resolved-ts?scope=cluster')[1])
             stores = answer['stores_min_resolved_ts']
             return len(stores) == 3 and after < min(stores.values()) and max(stores.values()) < 1 << 63 and answer
         first = wait_until('a resolved timestamp of each store', lambda: resolved(0))
