@@ -87,11 +87,12 @@ METHODS = {
     **{PD + name: {} for name in '''
         GetClusterInfo GetMembers Bootstrap IsBootstrapped GetStore GetAllStores GetClusterConfig GetRegion
         GetPrevRegion GetRegionByID QueryRegion ScanRegions BatchScanRegions SplitRegions SplitAndScatterRegions
-        ScatterRegion GetOperator GetGCSafePoint UpdateGCSafePoint AdvanceGCSafePoint AdvanceTxnSafePoint
+        GetOperator GetGCSafePoint UpdateGCSafePoint AdvanceGCSafePoint AdvanceTxnSafePoint
         DeleteGCBarrier GetGCState GetAllKeyspacesGCStates SetExternalTimestamp GetExternalTimestamp
         GetMinTS'''.split()},
     PD + 'StoreGlobalConfig': {},
     PD + 'LoadGlobalConfig': {},
+    PD + 'ScatterRegion': {'regions_id': 2},
     PD + 'Tso': {'count': 2**32 - 1},
     PD + 'AllocID': {'count': 2**32 - 1},
     PD + 'UpdateServiceGCSafePoint': {'TTL': 100},
