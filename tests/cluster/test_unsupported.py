@@ -49,7 +49,7 @@ class Unsupported(ClusterTest):
         log = self.stopped_log(node)
         for method in methods:
             self.assertIn(f'rutile_unsupported_calls_total{{protocol="grpc",call="{method}"}} 3\n', metrics)
-            self.assertEqual(log.count(f'call={method}]'), 1)
+            self.assertEqual(log.count(f'[protocol=grpc] [call={method}]'), 1)
 
     def test_status_lists_them_and_stays_healthy(self):
         node = self.serving()
