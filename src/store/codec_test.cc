@@ -237,7 +237,7 @@ TEST(PeerMessageLimits, AnAbsurdNumberOfPeersIsRefused) {
   SnapshotPart part;
   for (std::uint64_t i = 1; i <= 1024; ++i) part.meta.configuration.voters.emplace_back(i);
   EXPECT_TRUE(DecodePeerMessage(Encode(part)).ok());
-  part.meta.configuration.voters.emplace_back(1025);
+  part.meta.configuration.voters.emplace_back(1025U);
   EXPECT_FALSE(DecodePeerMessage(Encode(part)).ok());
 }
 
