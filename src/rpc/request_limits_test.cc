@@ -61,10 +61,10 @@ TEST(ExceptionBoundary, AnExceptionFailsItsCallAndTheConnectionGoesOn) {
   RawClient client(*server);
   const std::uint64_t before = CaughtExceptionCount();
   const auto expect_failure = [&](const char* path, const char* key, const char* message) {
-    auto answer = client.Ask(HeadersOf(path), RequestOf(key));
+    auto answer = client.Ask(HeadersOf(path), rpc::RequestOf(key));
     EXPECT_EQ(answer["grpc-status"], "13") << path;
     EXPECT_THAT(answer["grpc-message"], HasSubstr(message));
-    EXPECT_EQ(client.Get({kGrpc}, RequestOf("key"))["grpc-status"], "0");
+    EXPECT_EQ(client.Get({kGrpc}, rpc::RequestOf("key"))["grpc-status"], "0");
   };
   expect_failure(kRawGet, "throw", "a write may have taken effect");
   expect_failure("/test.Throws/Later", "throw", "in a message");
@@ -85,7 +85,8 @@ TEST(ExceptionBoundary, AResponseThatCannotBeBuiltIsUndetermined) {
 
 TEST(RequestLimits, AStatusThatQuotesALargeRequestStillArrives) {
   const auto server = StartLocal(ThrowingMethods());
-  auto answer = RawClient(*server).Get({kGrpc}, RequestOf("quote" + std::string(1u << 20, '\1')));
+  auto answer =
+      RawClient(*server).Get({kGrpc}, rpc::RequestOf("quote" + std::string(1u << 20, '\1')));
   EXPECT_EQ(answer["grpc-status"], "5");
   EXPECT_LT(answer["grpc-message"].size(), 8000u);
 }
@@ -128,7 +129,7 @@ TEST(RequestLimits, RequestsThatNeverEndDoNotPileUp) {
   options.request_bytes = 3u << 20;
   options.connection_request_bytes = 2u << 20;
   const auto server = StartLocal(ThrowingMethods(), options);
-  const std::string request = RequestOf(std::string(900'000, 'k'));
+  const std::string request = rpc::RequestOf(std::string(900'000, 'k'));
   RawClient flood(*server);
   for (int i = 0; i < 3; ++i) flood.Begin(HeadersOf(kRawGet), request.substr(0, 100), false);
   EXPECT_EQ(flood.Get({kGrpc}, request)["grpc-status"], "14");
@@ -148,7 +149,7 @@ TEST(RequestLimits, ResponsesOfCallsUnderWayAreDroppedUnderOverload) {
       });
   const auto server = StartLocal(std::move(methods), options);
   RawClient slow(*server);
-  for (int i = 0; i < 3; ++i) slow.Begin(HeadersOf(kRawGet), RequestOf("key"));
+  for (int i = 0; i < 3; ++i) slow.Begin(HeadersOf(kRawGet), rpc::RequestOf("key"));
   slow.Ping();
   for (int i = 0; i < 3; ++i) calls.Take()();
   // The first two responses wait for the client, which has not opened its window.
