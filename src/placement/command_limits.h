@@ -17,7 +17,7 @@ namespace rutile::placement {
 namespace command_limits {
 
 // An encoded command. The largest regular one is an etcd request of 1.5 MiB.
-inline constexpr std::size_t kMaxCommandBytes = std::size_t{2} << 20;
+inline constexpr std::size_t kMaxCommandBytes = std::size_t{4} << 20;
 // Comparisons and operations of an etcd transaction, in all branches and at all levels.
 inline constexpr std::size_t kMaxTxnOperations = 4096;
 // A service ID, and the name, address or version of a store.

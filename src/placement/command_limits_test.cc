@@ -109,7 +109,7 @@ TEST_F(CommandLimits, MalformedCommandsAreRefused) {
   std::string deep("\x20\x00", 2);
   for (int i = 0; i < 300'000; ++i) deep.append("\x00\x01\x03\x01", 4);
   EXPECT_EQ(CheckProposal(state_, deep).code(), Code::kInvalidArgument);
-  EXPECT_EQ(CodeOf(PutValue{.key = "k", .value = std::string(2u << 20, 'v')}),
+  EXPECT_EQ(CodeOf(PutValue{.key = "k", .value = std::string(4u << 20, 'v')}),
             Code::kInvalidArgument);
 }
 
