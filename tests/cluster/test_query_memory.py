@@ -6,7 +6,8 @@ from concurrent.futures import ThreadPoolExecutor
 import harness
 from features import without
 from harness import ClusterTest, Node, wait_until
-from wire import call, fields, message
+from streams import Connection, framed
+from wire import fields, message
 
 MIB = 1 << 20
 # The node gives a quarter of its memory to queries.
@@ -78,7 +79,8 @@ class QueryMemory(ClusterTest):
             wait_until('a write', lambda: self.write(TABLE + (handle | 1 << 63).to_bytes(8, 'big'), row))
 
     def ask(self, method, *parts):
-        return fields(call(self.capped.address, method, message(*parts), timeout=harness.PATIENCE_SECONDS))
+        with Connection(self.capped.address) as connection:
+            return fields(connection.reply(connection.accept_responses().begin(method, framed(message(*parts)))).head)
 
     def await_field(self, number, method, *parts):
         """Repeats a call until its answer has that field."""
@@ -105,8 +107,8 @@ class QueryMemory(ClusterTest):
         for name, (kind, request) in TOO_LARGE.items():
             with self.subTest(name):
                 self.assertIn(b'query-memory-bytes', self.query(kind, request, ALL_ROWS)[4][0])
-        with self.subTest('a plan of a million empty expressions'):
-            plan = message(SCAN, (2, message((1, 11), (13, message((1, b'')) * 1_000_000))))
+        with self.subTest('a plan of two million empty expressions'):
+            plan = message(SCAN, (2, message((1, 11), (13, message((1, b'')) * 2_000_000))))
             self.assertIn(b'query-memory-bytes', self.query(SELECT, plan, ALL_ROWS)[4][0])
         with self.subTest('batched tasks'):
             tasks = [(11, message(*self.region, ALL_ROWS))] * 100
