@@ -183,7 +183,7 @@ TEST_F(DeadTransactionTest, WhoLocksItsKeysOneByOneTakesAllFromItAtOnce) {
 TEST_F(DeadTransactionTest, ClientsAreToldThatItIsLarge) {
   LeavePrewritten();
   kvrpcpb::ScanRequest scan;
-  scan.set_version(~std::uint64_t{0} >> 1);
+  scan.set_version(Begin()->start().value());
   scan.set_limit(kKeys);
   const auto scanned = Call(&TxnService::Scan, scan);
   ASSERT_EQ(static_cast<int>(kKeys), scanned.pairs_size());

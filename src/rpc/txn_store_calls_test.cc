@@ -51,7 +51,10 @@ TEST_F(TxnStoreCallsTest, WhoWaitsForALockIsTold) {
   rollback.add_keys(key);
   rollback.set_start_version(holder);
   Call(&TxnService::BatchRollback, rollback);
-  EXPECT_THAT(waits.get().errors(), SizeIs(0));
+  const auto woken = waits.get();
+  ASSERT_THAT(woken.errors(), SizeIs(1));
+  EXPECT_EQ(woken.errors(0).conflict().reason(), kvrpcpb::WriteConflict::PessimisticRetry);
+  EXPECT_EQ(woken.errors(0).conflict().conflict_ts(), holder);
   EXPECT_THAT(Call(&TxnService::GetLockWaitInfo, kvrpcpb::GetLockWaitInfoRequest()).entries(),
               SizeIs(0));
 }
