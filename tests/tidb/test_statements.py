@@ -270,6 +270,21 @@ class Statements(StatementTest):
         self.assert_refused('create resource group few ru_per_sec = 10', "only the resource group 'default'")
         self.sql('create table placed (id int)')
         self.assert_refused("alter table placed attributes 'merge_option=deny'", 'no placement policies or attributes')
+        self.assert_refused("create table near (id int) affinity = 'table'", 'no affinity groups')
+
+    def test_the_cluster_is_flashed_back_and_merges_again(self):
+        self.fill('undone', 3)
+        # A flashback needs the safe point that TiDB's GC worker writes in its first round.
+        self.sql("insert ignore into mysql.tidb values ('tikv_gc_safe_point', '20200101-00:00:00.000 +0000', '')")
+        self.sql('begin')
+        then = self.sql.value('select @@tidb_current_ts')
+        self.sql('commit')
+        self.sql('delete from undone')
+        # TiDB closes all other connections, so this must use the one that the tests share.
+        self.sql(f'flashback cluster to tso {then}')
+        self.assertEqual(self.sql.value('select count(*) from undone'), '8')
+        self.assertEqual(harness.page(self.nodes[0].port, '/pd/api/v1/config/schedule'),
+                         b'{"merge-schedule-limit":256}')
 
     def test_followers_and_the_past_are_read(self):
         self.fill('past', 5)
