@@ -152,11 +152,6 @@ void AddLimits(CLI::App* serve, ServerOptions* server) {
                    "Of the key-value engine; a quarter of the memory if not given")
       ->check(CLI::NonNegativeNumber)
       ->capture_default_str();
-  serve
-      ->add_option("--query-memory-bytes", server->query_memory_bytes,
-                   "Memory for all coprocessor queries; a quarter of the memory if not given")
-      ->check(CLI::NonNegativeNumber)
-      ->capture_default_str();
   AddLive(serve, "--max-key-bytes", &server->raw.max_key_bytes, "Longest key")
       ->check(CLI::NonNegativeNumber);
   AddLive(serve, "--max-value-bytes", &server->raw.max_value_bytes, "Longest value")
@@ -297,6 +292,12 @@ void AddExperiments(CLI::App* serve, ServerOptions& server) {
   serve
       ->add_option("--kept-log-entries", server.replica.kept_log_entries,
                    "A replica further behind than this is sent a snapshot instead of the log")
+      ->check(CLI::NonNegativeNumber)
+      ->capture_default_str()
+      ->group(kExperiments);
+  serve
+      ->add_option("--query-memory-bytes", server.query_memory_bytes,
+                   "Memory for all coprocessor queries; a quarter of the memory if not given")
       ->check(CLI::NonNegativeNumber)
       ->capture_default_str()
       ->group(kExperiments);
