@@ -83,11 +83,13 @@ class Encryption(ClusterTest):
         for sign in ('damaged data', 'size mismatch'):
             self.assertNotIn(sign, node.output())
 
+    @without('tiny-regions')  # The snapshot must be large.
     def test_an_ingested_snapshot_is_not_damage(self):
         old = self.serving('old', *self.key)
         self.put(old, 0, 3000)
         new = self.serving('new', '--join', old.address, *self.key, name='n2')
-        wait_until('an ingested SST', lambda: new.status()['engine']['table_file_bytes'] > 1 << 20)
+        self.assert_ok(run('region', 'add-peer', '2', str(new.status()['store_id']), at=old.address))
+        self.assertGreater(new.status()['engine']['table_file_bytes'], 1 << 20)
         new.kill()
         self.assert_scrubbed_clean(new.start().await_listening())
         self.assert_ok(run('scan', *HEX, at=new.address), rows(0, 3000))
