@@ -85,8 +85,9 @@ TEST(ExceptionBoundary, AResponseThatCannotBeBuiltIsUndetermined) {
 
 TEST(RequestLimits, AStatusThatQuotesALargeRequestStillArrives) {
   const auto server = StartLocal(ThrowingMethods());
-  auto answer =
-      RawClient(*server).Get({kGrpc}, rpc::RequestOf("quote" + std::string(1u << 20, '\1')));
+  RawClient client(*server);
+  client.Ping();  // The server's larger window counts once its settings are acknowledged.
+  auto answer = client.Get({kGrpc}, rpc::RequestOf("quote" + std::string(1u << 20, '\1')));
   EXPECT_EQ(answer["grpc-status"], "5");
   EXPECT_LT(answer["grpc-message"].size(), 8000u);
 }
@@ -130,10 +131,12 @@ TEST(RequestLimits, RequestsThatNeverEndDoNotPileUp) {
   options.connection_request_bytes = 2u << 20;
   const auto server = StartLocal(ThrowingMethods(), options);
   const std::string request = rpc::RequestOf(std::string(900'000, 'k'));
-  RawClient flood(*server);
+  RawClient flood(*server), other(*server);
+  flood.Ping();
+  other.Ping();
   for (int i = 0; i < 3; ++i) flood.Begin(HeadersOf(kRawGet), request.substr(0, 100), false);
   EXPECT_EQ(flood.Get({kGrpc}, request)["grpc-status"], "14");
-  EXPECT_EQ(RawClient(*server).Get({kGrpc}, request)["grpc-status"], "0");
+  EXPECT_EQ(other.Get({kGrpc}, request)["grpc-status"], "0");
 }
 
 TEST(RequestLimits, ResponsesOfCallsUnderWayAreDroppedUnderOverload) {
