@@ -133,6 +133,9 @@ TEST_F(SplitCallsTest, ScatteredRegionsNeedNoWaiting) {
 
 TEST_F(SplitCallsTest, AMoveThatIsUnderWayIsARunningOperator) {
   const RegionId region = node_.placement().FindRoute("")->region.id;
+  // Moves need a cluster version, which the silent store below would hold back.
+  const placement::RaiseClusterVersion raise{placement::cluster_version::kMoves};
+  ASSERT_TRUE(AwaitCommand(node_.placement(), raise).ok());
   // The balancer ends a move once it has seen that the region no longer needs it. This one stays,
   // because the store that is to get the replica is a member but never answers.
   const placement::StoreInfo other{.id = StoreId(2), .name = "n2", .address = "127.0.0.1:20161"};
