@@ -107,7 +107,7 @@ Result<Answer> Query::Finish() {
   // A lock behind the rows that were wanted hides none of them.
   const bool wants_more = job_->wanted() > 0;
   if (reader_.lock() && wants_more) return Answer{.lock = reader_.lock()};
-  Answer answer;
+  Answer answer{.processed_keys = reader_.pairs()};
   if (wants_more && !reader_.is_over()) {
     answer.page = job_->is_descending()
                       ? KeyRange{.lower = reader_.last_key(), .upper = span_.upper}

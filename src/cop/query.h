@@ -33,6 +33,7 @@ struct Answer {
   std::optional<mvcc::KeyIsLocked> lock = {};  // It is in the way, and there is nothing else.
   std::string data = {};
   std::optional<KeyRange> page = {};  // The keys that it is for; nothing: all.
+  std::size_t processed_keys = 0;     // The rows or index entries that were read for it.
 };
 
 // What a query reads. The references outlive it.

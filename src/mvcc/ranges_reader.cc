@@ -28,6 +28,7 @@ Status RangesReader::Read(std::size_t most, PairTaker& taker, std::size_t max_by
 
 void RangesReader::Show(const std::string& key, const std::string& value, Timestamp commit,
                         PairTaker& taker) {
+  ++pairs_;
   part_bytes_ += key.size() + value.size();
   largest_pair_bytes_ = std::max(largest_pair_bytes_, key.size() + value.size());
   last_key_ = key;
@@ -60,6 +61,7 @@ Result<std::size_t> RangesReader::Scan(std::size_t most, PairTaker& taker) {
     }
   }
   const Scanner::Shown plain = scanner_->ShowPlainPairs(most, taker);
+  pairs_ += plain.pairs;
   part_bytes_ += plain.bytes;
   if (plain.pairs > 0) last_key_ = plain.last_key;
   if (plain.pairs == most) return most;

@@ -39,6 +39,8 @@ class RangesReader {
   Status Read(std::size_t most, PairTaker& taker, std::size_t max_bytes = std::size_t{1} << 20);
   // Of the pairs that the last Read() has shown.
   std::size_t part_bytes() const { return part_bytes_; }
+  // Returns how many pairs all calls of Read() have shown.
+  std::size_t pairs() const { return pairs_; }
   // Returns the size of the largest pair so far. Pairs with short values may not count.
   std::size_t largest_pair_bytes() const { return largest_pair_bytes_; }
   // Of the last pair that was shown at all.
@@ -57,6 +59,7 @@ class RangesReader {
   const engine::Snapshot& snapshot_;
   const Options options_;
   std::size_t finished_ranges_ = 0;
+  std::size_t pairs_ = 0;
   std::size_t part_bytes_ = 0;
   std::size_t largest_pair_bytes_ = 0;
   std::string last_key_;

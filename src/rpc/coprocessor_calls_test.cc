@@ -84,6 +84,13 @@ TEST_F(CoprocessorCalls, ALockIsInTheWayUnlessTheReaderKnowsBetter) {
   EXPECT_EQ(plans::ShowAnswer(Ask(request).data()), "110 ");
 }
 
+TEST_F(CoprocessorCalls, TheResponseCountsTheKeysThatWereRead) {
+  Write(Keys(10), plans::RowOf(1, ""));
+  Write(Keys(3), plans::RowOf(2, std::string(1000, 'v')));
+  const coprocessor::Response response = Ask(RequestOf(Sum()));
+  EXPECT_EQ(response.exec_details_v2().scan_detail_v2().processed_versions(), 10u);
+}
+
 TEST_F(CoprocessorCalls, TheCommitTimestampIsNeverTakenFromALock) {
   const mvcc::Timestamp before = Now();
   Write(Keys(1), plans::RowOf(1, ""));

@@ -148,6 +148,9 @@ void FillQueryAnswer(const kv::TxnReply<kv::Walked>& reply, QueryTask& task, Res
   }
   if (answer.lock) return ToProto(*answer.lock, out->mutable_locked());
   out->set_data(std::move(answer.data));
+  // TiDB enforces tidb_max_keys_read with this count.
+  out->mutable_exec_details_v2()->mutable_scan_detail_v2()->set_processed_versions(
+      answer.processed_keys);
   if constexpr (requires { out->mutable_range(); }) {
     if (!answer.page) return;
     out->mutable_range()->set_start(std::move(answer.page->lower));
