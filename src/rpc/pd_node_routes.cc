@@ -100,7 +100,10 @@ void AddStoreRoutes(PdApi& api, node::Node& node) {
   api.OperatorChange(
       "POST", "store/{}/state", [&placement](const HttpRequest& request) -> Result<HttpResponse> {
         RUTILE_ASSIGN_OR_RETURN(const StoreId id, ParseStoreId(request.captures[0]));
-        const std::string state = request.Param("state").value_or("");
+        // `curl -d state=Up` sends the parameter as a form.
+        constexpr std::string_view kField = "state=";
+        const std::string state = request.Param("state").value_or(
+            request.body.starts_with(kField) ? request.body.substr(kField.size()) : "");
         if (state != "Up" && state != "Offline") {
           return HttpMessage(400, "a store can be made Up or Offline");
         }

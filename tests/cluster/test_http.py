@@ -71,6 +71,13 @@ class BothPorts(ClusterTest):
                 with self.subTest(name, port=port):
                     self.assertEqual(exchange(port, request)[0], status)
 
+    def test_a_store_state_may_come_as_a_form(self):
+        head = b'POST /pd/api/v1/store/99/state HTTP/1.1\r\n'
+        for port in self.start():
+            # Only a valid state gets as far as looking up the store.
+            self.assertIn(b'Up or Offline', exchange(port, sized(b'state=Down', head))[2])
+            self.assertIn(b'99', exchange(port, sized(b'state=Up', head))[2])
+
     def test_range_pipelining_and_expect(self):
         version = b'GET /pd/api/v1/version HTTP/1.1\r\nRange: bytes=0-' + b',0-' * 2000 + b'\r\n\r\n'
         for port in self.start():
