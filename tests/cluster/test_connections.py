@@ -3,11 +3,13 @@ import resource
 import socket
 import urllib.request
 
+from features import without
 from harness import ClusterTest, free_port, run, wait_until
 
 GREETING = b'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n' + bytes([0, 0, 0, 4, 0, 0, 0, 0, 0])
 
 
+@without('tls', 'access')  # The idle clients are plain sockets.
 class Connections(ClusterTest):
     def hold(self, node, count):
         """So many clients that have said hello and nothing since."""

@@ -27,6 +27,7 @@ def post(port, route, body):
 
 
 class OnePort(TlsTest):
+    @without('tls', 'access')  # It uses plain sockets.
     def test_it_speaks_grpc_and_http(self):
         node = self.serving()
         self.assert_ok(run('put', 'k', 'v', at=node.address))
@@ -37,6 +38,7 @@ class OnePort(TlsTest):
         wait_until('the store', lambda: json.loads(page(node.port, '/pd/api/v1/stores'))['count'] == 1)
         self.assertRegex(exchange(node.port, b'GET /metrics HTTP/1.1\r\n\r\n'), b'(?s)^HTTP/1.1 404.*does not serve GET /metrics')
 
+    @without('tls', 'access')  # It uses plain sockets.
     def test_placement_rules_and_attributes_are_rejected(self):
         port = self.serving().port
         self.assertIn(b' 200 ', post(port, 'config/placement-rule', [{'group_id': 'TiDB_DDL_1', 'rules': None}]))
@@ -45,6 +47,7 @@ class OnePort(TlsTest):
                             ('config/region-label/rule', {'labels': [{'key': 'merge_option'}]})):
             self.assertRegex(post(port, route, body), b'(?s)^HTTP/1.1 400.*no placement policies')
 
+    @without('tls', 'access')  # It uses plain sockets.
     def test_what_is_no_request_is_refused(self):
         node = self.serving()
         self.assertIn(b' 400 ', exchange(node.port, b'GEnerous nonsense\r\n\r\n'))
