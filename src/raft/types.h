@@ -131,7 +131,7 @@ struct Message {
   bool granted = false;   // kPreVoteReply, kVoteReply.
   bool transfer = false;  // kVote: by the leader's wish; leader stickiness does not refuse it.
   // kAppendReply. kPreVoteReply: the sender's priority is higher, and it campaigns itself.
-  bool rejected = false;
+  bool rejected = false;  // On a kHeartbeatReply, it means that the reply must not start a lease.
   // kAppendReply, kHeartbeatReply: the sender has lost some of what it has acknowledged. When
   // rejected too, it has nothing of the receiver's log beyond `hint`.
   bool impaired = false;
