@@ -43,9 +43,8 @@ Status ApplyConfigFile(const std::string& path, CLI::App& command) {
     const std::string name(key.str());
     CLI::Option* option = command.get_option_no_throw("--" + name);
     if (option == nullptr || name == "config" || name == "help") {
-      mistake(key.source(), "unknown key '" + name +
-                                "'; the keys are the long options of 'rutile " +
-                                command.get_name() + " --help'");
+      mistake(key.source(),
+              "unknown key '" + name + "'; the keys are the long options of 'rutile serve --help'");
       continue;
     }
     const std::optional<std::string> text = AsText(node);

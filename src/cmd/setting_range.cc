@@ -35,7 +35,8 @@ std::vector<SettingRange> AllSettingRanges(std::uint64_t memory_bytes) {
       {.name = "kept-log-entries", .max = 1'000'000'000},
       {.name = "late-log-ms", .max = kDayMillis},
       {.name = "log-compress-from-bytes", .max = kGiB},
-      {.name = "log-memory-bytes", .min = 4 * kKiB, .max = max_memory, .tolerated_min = 256,
+      // Placement's largest command may take half of the log's memory.
+      {.name = "log-memory-bytes", .min = 8 * kMiB, .max = max_memory, .tolerated_min = 256,
        .note = "at least four times max-entry-bytes, at most three quarters of the node's memory"},
       {.name = "log-streams", .min = 1, .max = 16, .excess = Excess::kRefused},
       {.name = "max-entry-bytes", .min = kKiB, .max = kMaxEntryBytes, .tolerated_min = 64,
@@ -77,8 +78,11 @@ std::string SettingRange::ToString() const {
 
 Status SettingRange::Check(const std::string& text) const {
   const std::optional<std::uint64_t> number = ParseSettingNumber(text);
-  if (number && ((*number >= min && *number <= max) || (allows_zero && *number == 0))) return {};
   std::string message = "--" + std::string(name) + " " + Printable(text) + ": ";
+  if (text.size() > 1 && text[0] == '0' && text[1] >= '0' && text[1] <= '9') {
+    return Status(Code::kInvalidArgument, message + "a leading zero means octal; leave it out");
+  }
+  if (number && ((*number >= min && *number <= max) || (allows_zero && *number == 0))) return {};
   message += number ? "the range is " : "expected a number without a sign or unit, ";
   message += ToString();
   if (!note.empty()) message += " (" + std::string(note) + ")";

@@ -74,7 +74,8 @@ class Config(ClusterTest):
         at = self.serving().address
         for name, value, word in (('gc-life-ms', '5', '1000'), ('log-level', 'loud', 'debug'),
                                   ('max-key-bytes', 'many', 'many'), ('data', '/tmp', 'for each node'),
-                                  ('log-memory-bytes', '1', 'four times'), ('colour', 'red', 'no setting')):
+                                  ('log-memory-bytes', '1', 'four times'), ('colour', 'red', 'no setting'),
+                                  ('max-value-bytes', '010', 'octal')):
             with self.subTest(name=name):
                 self.assert_error(run('config', 'set', name, value, at=at), 2, word)
         self.assertNotIn('(cluster', self.assert_ok(run('config', 'show', at=at)).stdout)
