@@ -58,6 +58,12 @@ void AddClusterRoutes(PdApi& api, node::Node& node) {
         {"schedule", ParseJson<nlohmann::json>(PdScheduleConfig(rules))}};
     return HttpResponse{.body = DumpJson(config)};
   });
+  // TiDB asks for these whenever it lists the cluster. Like PD without microservices, there are
+  // none.
+  api.Get(
+      "/pd/api/v2/ms/members/{}",
+      [](const HttpRequest&) { return HttpMessage(404, "Rutile has no microservices"); },
+      RouteCost::kInstant);
   api.Reject("POST", "config", "Rutile does not take PD's settings; use `rutile config set`");
   api.Reject("POST", "config/replicate",
              "Rutile does not take PD's settings; use `rutile node replicas`");

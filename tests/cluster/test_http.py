@@ -78,6 +78,14 @@ class BothPorts(ClusterTest):
             self.assertIn(b'Up or Offline', exchange(port, sized(b'state=Down', head))[2])
             self.assertIn(b'99', exchange(port, sized(b'state=Up', head))[2])
 
+    def test_asking_for_microservices_is_not_an_unsupported_call(self):
+        port, status_port = self.start()
+        self.assertEqual(exchange(port, b'GET /pd/api/v2/ms/members/tso HTTP/1.1\r\n\r\n')[0], 404)
+        self.assertEqual(exchange(port, b'GET /pd/api/v2/other HTTP/1.1\r\n\r\n')[0], 404)
+        metrics = page(status_port, '/metrics')
+        self.assertIn(b'/pd/api/v2/other', metrics)
+        self.assertNotIn(b'/ms/members', metrics)
+
     def test_range_pipelining_and_expect(self):
         version = b'GET /pd/api/v1/version HTTP/1.1\r\nRange: bytes=0-' + b',0-' * 2000 + b'\r\n\r\n'
         for port in self.start():
