@@ -107,7 +107,8 @@ class Copies(ClusterTest):
         self.assertEqual(failed.returncode, 1, failed.stderr)
         self.assertIn(b'the output cannot be written: Broken pipe', failed.stderr)
         # A connection must not get its number, and the pairs.
-        closed = subprocess.run(['sh', '-c', 'exec "$0" scan >&-', harness.binary], env={'RUTILE_ENDPOINTS': at},
+        closed = subprocess.run(['sh', '-c', 'exec "$@" >&-', 'sh', *harness.command('scan')],
+                                env={**harness.enabled.environment, 'RUTILE_ENDPOINTS': at},
                                 stderr=subprocess.PIPE, timeout=harness.PATIENCE_SECONDS, check=False)
         self.assertEqual(closed.returncode, 1, closed.stderr)
         self.assertEqual(closed.stderr, b'error: the output cannot be written: it is closed\n')

@@ -35,6 +35,7 @@ class Page(ClusterTest):
             self.assertIn(wanted, window.run(ROWS))
             self.assertEqual(window.console(), [])
 
+    @without('tls', 'access', 'keyspaces')  # `rutile bench` supports none of these.
     def test_the_cluster_and_what_is_wrong_with_it(self):
         if not browser.find():
             self.skipTest('no browser: scripts/install-deps --browser')

@@ -8,6 +8,7 @@ from features import without
 from harness import ClusterTest, run
 
 
+@without('keyspaces')  # The tests look for a key's plain bytes in the log.
 class WalTools(ClusterTest):
     def setUp(self):
         super().setUp()
@@ -31,7 +32,7 @@ class WalTools(ClusterTest):
         for line in self.assert_ok(self.wal('dump', '--json', '--payload')).stdout.splitlines():
             record = json.loads(line)
             for entry in record.get('entries', ()):
-                if b'value-3'.hex() in entry['hex']:
+                if b'key-3'.hex() in entry['hex']:
                     return record['region'], record
         self.fail('no record holds the key')
 

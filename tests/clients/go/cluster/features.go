@@ -109,3 +109,11 @@ func (c *Cluster) Drill(ctx context.Context) error {
 	}
 	return step("verify")
 }
+
+// Scheme returns the scheme of the URLs by which nodes name themselves.
+func Scheme() string {
+	if featureIsOn("tls") {
+		return "https"
+	}
+	return "http"
+}

@@ -15,7 +15,11 @@ func TestAUserWorksWithinAPrefixAndNowhereElse(t *testing.T) {
 			t.Fatalf("%v: %v: %s", words, err, output)
 		}
 	}
-	access("grant", "own", "write", "--prefix", prefix(t))
+	grant := []string{"grant", "own", "write", "--prefix", prefix(t)}
+	if servers.HasKeyspaces() {
+		grant = append(grant, "--keyspace", "DEFAULT")
+	}
+	access(grant...)
 	access("assign", "client", "own")
 	access("unassign", "client", "all")
 	t.Cleanup(func() { access("assign", "client", "all") })

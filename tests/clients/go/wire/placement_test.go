@@ -46,7 +46,7 @@ func TestEveryNodeTellsTheSameMembers(t *testing.T) {
 			ids[member.MemberId] = true
 			for _, text := range member.ClientUrls {
 				u, err := url.Parse(text)
-				if err != nil || u.Scheme != "http" {
+				if err != nil || u.Scheme != cluster.Scheme() {
 					t.Errorf("%s: the client URL %q is none", node.Name, text)
 					continue
 				}

@@ -1,11 +1,14 @@
 package wire
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
 	"github.com/pingcap/kvproto/pkg/kvrpcpb"
 	"github.com/pingcap/kvproto/pkg/metapb"
+
+	"rutile/tests/clients/cluster"
 )
 
 func TestNotLeaderNamesTheLeader(t *testing.T) {
@@ -144,15 +147,20 @@ func TestOtherPeerIsRefused(t *testing.T) {
 }
 
 func TestKeyNotInRegion(t *testing.T) {
-	l := leader(t)
-	region, outside := l.route.Region, []byte(nil)
-	if len(region.EndKey) > 0 {
-		outside = region.EndKey
-	} else if len(region.StartKey) > 0 {
-		outside = []byte{0}
-	} else {
-		t.Skip("the one region holds every key")
+	if whole := leader(t).route.Region; len(whole.EndKey) == 0 {
+		output, err := servers.Run(t.Context(), "region", "split", fmt.Sprint(whole.Id), "--at", "~")
+		if err != nil {
+			t.Fatalf("split: %v: %s", err, output)
+		}
 	}
+	var l *target
+	cluster.Eventually(t, callTimeout, func() error {
+		if l = leader(t); len(l.route.Region.EndKey) == 0 {
+			return fmt.Errorf("placement does not know of the split")
+		}
+		return nil
+	})
+	region, outside := l.route.Region, l.route.Region.EndKey
 	notIn := getRegionError(t, l, l.context(), outside).KeyNotInRegion
 	if notIn == nil || notIn.RegionId != region.Id || string(notIn.Key) != string(outside) {
 		t.Fatalf("got %v", notIn)
