@@ -71,7 +71,7 @@ rutile_test(rpc
 
 # Queries in a simulated world.
 rutile_test(queries
-  SOURCES coprocessor_calls_test.cc duplicate_stream_test.cc
+  SOURCES coprocessor_calls_test.cc duplicate_detect_test.cc
   DEPS cop engine_testing kv proto rpc_services)
 
 # The way of a call from one process to another: on its own because the thread sanitizer runs it,

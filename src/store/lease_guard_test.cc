@@ -17,6 +17,11 @@ namespace rutile::store {
 namespace {
 
 class MixedElectionTimeouts : public testing::SimulatedStores {
+ public:
+  ~MixedElectionTimeouts() override {
+    for (std::size_t i = 0; i < kStores; ++i) Kill(i);
+  }
+
  protected:
   // Announces the sender's timeout before each message, as rpc::PeerTransport does.
   class AnnouncingTransport final : public Transport {
@@ -44,10 +49,6 @@ class MixedElectionTimeouts : public testing::SimulatedStores {
     MixedElectionTimeouts& test_;
     const std::size_t index_;
   };
-
-  ~MixedElectionTimeouts() override {
-    for (std::size_t i = 0; i < kStores; ++i) Kill(i);
-  }
 
   Transport& TransportOf(std::size_t i) override {
     transports_[i] = std::make_unique<AnnouncingTransport>(*this, i);

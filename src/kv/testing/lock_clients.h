@@ -42,7 +42,7 @@ class LockClients : public TxnStores {
     if (asking.for_update.IsZero()) request.lock.for_update = Now();
     auto answer = std::make_shared<std::optional<std::string>>();
     kv.PessimisticLock({.region = RegionOf(asking.region)}, std::move(request),
-                       [answer](PessimisticLocks::Reply reply) {
+                       [answer](const PessimisticLocks::Reply& reply) {
                          EXPECT_FALSE(answer->has_value()) << "answered twice";
                          *answer = Show(reply);
                        });

@@ -27,7 +27,7 @@ namespace rutile::store::testing {
 
 // Three stores in a simulated world, with regions that all have a replica on each, and two
 // executors for them.
-class SimulatedStores : public ::testing::Test {
+class SimulatedStores : public ::testing::Test {  // NOLINT(*-virtual-class-destructor): gtest's.
  protected:
   static constexpr std::size_t kStores = 3;
   static constexpr std::uint64_t kFirstRegion = 10;

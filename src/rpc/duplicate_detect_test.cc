@@ -1,5 +1,3 @@
-#include "rpc/services/duplicate_stream.h"
-
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -9,6 +7,7 @@
 #include "kv/imports.h"
 #include "kv/testing/txn_stores.h"
 #include "proto/import_sstpb.pb.h"
+#include "rpc/services/duplicate_stream.h"
 
 namespace rutile::rpc {
 namespace {
@@ -161,7 +160,7 @@ TEST_F(DuplicateDetect, TheAnswerDoesNotDependOnPagesAndTurns) {
     Pairs pairs;
     for (int i = 0; i < 400; ++i) pairs[std::to_string(random.Below(1000))] = std::to_string(round);
     Import(pairs);
-    for (const auto& [key, value] : pairs) versions[key].push_back(key + "=" + value);
+    for (const auto& [key, value] : pairs) versions[key].push_back((key + "=").append(value));
   }
   std::vector<std::string> expected;
   for (const auto& [key, all] : versions) {
