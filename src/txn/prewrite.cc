@@ -373,7 +373,8 @@ void TellCommit(const PrewriteRequest& request, const Plan& plan, const Progress
     result->one_phase_commit = plan.min_commit;
   } else if (!progress.has_two_phase_lock && !progress.min_commit.IsZero()) {
     result->min_commit = progress.min_commit;
-  } else if (!progress.has_two_phase_lock && request.use_async_commit) {
+  } else if (!progress.has_two_phase_lock && !request.try_one_phase) {
+    // A client that tried one phase falls back to two, and accepts no timestamp here.
     // No lock tells of keys that were only looked at. Whoever computes the commit from the locks
     // must come to the same as the client: so nothing here is above any of them.
     result->min_commit = request.start.Next();
