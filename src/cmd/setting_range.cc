@@ -79,7 +79,8 @@ std::string SettingRange::ToString() const {
 Status SettingRange::Check(const std::string& text) const {
   const std::optional<std::uint64_t> number = ParseSettingNumber(text);
   std::string message = "--" + std::string(name) + " " + Printable(text) + ": ";
-  if (text.size() > 1 && text[0] == '0' && text[1] >= '0' && text[1] <= '9') {
+  const bool is_octal = text.size() > 1 && text[0] == '0' && text[1] >= '0' && text[1] <= '9';
+  if (is_octal && number.value_or(8) >= 8) {  // A smaller number reads the same in decimal.
     return Status(Code::kInvalidArgument, message + "a leading zero means octal; leave it out");
   }
   if (number && ((*number >= min && *number <= max) || (allows_zero && *number == 0))) return {};
