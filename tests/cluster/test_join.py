@@ -125,6 +125,12 @@ class Join(ClusterTest):
             node['regions'] == 1 for node in self.listed(at=first.address).values()))
         wait_until('placement to have three members', lambda: all(
             node['is_placement_member'] for node in self.listed(at=first.address).values()))
+
+        def voters(node):
+            return [sum(member['role'] == 'voter' for member in replica['members'])
+                    for replica in node.status()['replicas']]
+        # Placement counts a replica while it is still a learner.
+        wait_until('all to vote in both regions', lambda: all(voters(node) == [3, 3] for node in nodes))
         first.kill()
         self.assert_ok(run('get', 'hello', at=endpoints(nodes[1:])), 'world\n')
 

@@ -10,9 +10,10 @@ from streams import Connection, framed
 from wire import fields, message
 
 MIB = 1 << 20
-# The node gives a quarter of its memory to queries.
-MEMORY_BYTES = 1024 * MIB
-QUERY_BYTES = MEMORY_BYTES // 4
+QUERY_BYTES = 256 * MIB
+# The cap also counts thread stacks and address space that the allocator has freed but keeps mapped. It only
+# stops a runaway node; the test checks the resident memory.
+MEMORY_BYTES = 3072 * MIB
 ROWS, VALUE_BYTES = 40, 500_000
 TABLE = b't\x80\0\0\0\0\0\0\7_r'
 ALL_ROWS = (4, message((1, TABLE), (2, TABLE[:-1] + b's')))
@@ -68,7 +69,7 @@ class QueryMemory(ClusterTest):
             start = program.read(4 * MIB)
         if b'__asan_init' in start or b'__tsan_init' in start:
             self.skipTest('a sanitizer cannot run under a memory limit')
-        self.capped = CappedNode(self.path('data'), '--processors', '2')
+        self.capped = CappedNode(self.path('data'), '--processors', '2', '--query-memory-bytes', str(QUERY_BYTES))
         self.addCleanup(lambda: self.capped.running() and self.capped.kill())
         self.capped.start().await_listening()
         found = self.await_field(3, '/pdpb.PD/GetRegion')

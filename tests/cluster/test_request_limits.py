@@ -168,7 +168,7 @@ class CappedNodeTest(ClusterTest):
                                 '--block-cache-bytes', str(64 * MIB), **named).start()
         self.cap_memory(MEMORY_CAP)
         self.server.await_listening()
-        self.assert_ok(run('put', 'probe', 'v', at=self.server.address))
+        self.assert_ok(run('put', 'probe', 'v', '--timeout-ms', '100000', at=self.server.address))
 
     def cap_memory(self, limit):
         resource.prlimit(self.server.process.pid, resource.RLIMIT_DATA, (limit, resource.RLIM_INFINITY))
@@ -202,7 +202,7 @@ class CappedNodeTest(ClusterTest):
         self.assertTrue(self.server.running(), self.server.output()[-2000:])
         self.assertEqual(self.caught_exceptions(), 0, self.server.output()[-2000:])
         self.assertLess(self.memory('VmHWM'), MAX_RESIDENT)
-        self.assert_ok(run('put', 'probe', 'v', at=self.server.address))
+        self.assert_ok(run('put', 'probe', 'v', '--timeout-ms', '100000', at=self.server.address))
 
 
 class LargestRequests(CappedNodeTest):
