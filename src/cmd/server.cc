@@ -20,13 +20,11 @@
 #include "cmd/own_cluster.h"
 #include "cmd/profiles.h"
 #include "cmd/secrets.h"
+#include "cmd/server_threads.h"
 #include "engine/rocks/rocks_engine.h"
-#include "env/posix/event_loop.h"
 #include "env/posix/file_limit.h"
 #include "env/posix/posix_clock.h"
 #include "env/posix/posix_files.h"
-#include "env/posix/thread_executor.h"
-#include "env/posix/thread_priority.h"
 #include "node/known_nodes.h"
 #include "node/node.h"
 #include "rpc/access_calls.h"
@@ -59,8 +57,6 @@ namespace rutile::cmd {
 namespace {
 
 constexpr const char* kEngineDirectory = "kv";  // In the data directory.
-constexpr int kBackgroundNice = 5;
-constexpr int kQueryNice = 2;
 // How long a stop waits for others to take over leadership, and for requests under way.
 constexpr Duration kDrainTime = Seconds(10);
 constexpr Duration kGraceTime = Seconds(5);
@@ -95,40 +91,6 @@ rpc::ChannelOptions PeerChannel(rpc::ChannelOptions options) {
   options.keepalive_interval = Seconds(1);
   options.keepalive_timeout = Seconds(2);
   return options;
-}
-
-using Loops = std::vector<std::unique_ptr<posix::EventLoop>>;
-
-// One for each so many processors.
-Loops NewLoops(const std::string& name, std::size_t processors, std::size_t each,
-               std::size_t most) {
-  Loops loops;
-  for (std::size_t i = 0; i < std::clamp<std::size_t>(processors / each, 1, most); ++i) {
-    loops.push_back(
-        std::make_unique<posix::EventLoop>(i == 0 ? name : name + "-" + std::to_string(i)));
-  }
-  return loops;
-}
-
-using Threads = std::vector<std::unique_ptr<posix::ThreadExecutor>>;
-
-// They may use all processors, but give way to the threads that serve short requests.
-Threads NewQueryThreads(std::size_t processors) {
-  constexpr std::size_t kMost = 16;
-  Threads threads;
-  for (std::size_t i = 0; i < std::clamp<std::size_t>(processors, 1, kMost); ++i) {
-    threads.push_back(
-        std::make_unique<posix::ThreadExecutor>("query-" + std::to_string(i), kQueryNice));
-  }
-  return threads;
-}
-
-template <class As, class Owned>
-std::vector<As*> PointersTo(const std::vector<std::unique_ptr<Owned>>& all) {
-  std::vector<As*> pointers;
-  pointers.reserve(all.size());
-  for (const auto& one : all) pointers.push_back(one.get());
-  return pointers;
 }
 
 // But for who the node is.
@@ -196,7 +158,7 @@ class Server::Parts {
     } else if (node_ != nullptr) {
       // Brought up as far as that, but it could not listen.
       node_->Stop();
-      StopExecutors();
+      threads_.Shutdown();
     }
   }
 
@@ -237,7 +199,6 @@ class Server::Parts {
   client::Connect ClientConnect();
   void StartGarbageKeeper();
   void Drain();
-  void StopExecutors();
 
   ServerOptions options_;  // Complete when the cluster is found.
   Logger& logger_;
@@ -266,19 +227,8 @@ class Server::Parts {
   rpc::ServerMetrics server_metrics_;
   rpc::GarbageReport garbage_report_{logger_, clock_};
 
-  // Their threads are stopped before the node goes; the objects outlive whoever may still post.
-  const Loops client_loops_ =
-      NewLoops("client", options_.processors, 4, 8);  // Requests, and reads.
-  const Loops region_loops_ = NewLoops("region", options_.processors, 8, 4);  // Raft.
-  posix::EventLoop& client_loop_ = *client_loops_.front();  // Also the node's own calls.
-  posix::EventLoop& region_loop_ = *region_loops_.front();  // Also the streams between nodes.
-  posix::EventLoop bulk_loop_{"bulk"};                      // Snapshots on their way out.
-  Threads log_executors_;                                   // One for each stream.
-  posix::ThreadExecutor apply_executor_{"apply"};
-  posix::ThreadExecutor background_executor_{"background", kBackgroundNice};
-  posix::ThreadExecutor reads_executor_{"reads"};  // Long ones.
-  const Threads query_executors_ = NewQueryThreads(options_.processors);
-  posix::ThreadExecutor operator_executor_{"operator"};  // Settings, and what else they change.
+  // They are stopped before the node is destroyed.
+  ServerThreads threads_{options_.processors};
 
   // While it starts and while it stops, a node does not wait for space; nor does it fail for want
   // of it.
@@ -331,7 +281,7 @@ Status Server::Parts::Start(const Process& process) {
   node_->Start();
   RUTILE_RETURN_IF_ERROR(Listen(process));
   RUTILE_RETURN_IF_ERROR(AwaitPlacement(process));
-  operator_executor_.Post([this] {
+  threads_.operations().Post([this] {
     StartGarbageKeeper();
     Watch();
   });
@@ -365,7 +315,7 @@ Status Server::Parts::Secure(const Process& process) {
                           .files = files_,
                           .guard = *guard_,
                           .logger = logger_,
-                          .executor = operator_executor_,
+                          .executor = threads_.operations(),
                           .apply = [this](const ServerOptions& next) { Reconfigure(next); }}));
   return {};
 }
@@ -390,7 +340,7 @@ void Server::Parts::Watch() {
     RUTILE_LOG(logger_, kError, "a call failed with an exception", {"error", *exception},
                {"total", std::to_string(CaughtExceptionCount())});
   }
-  operator_executor_.PostAfter(kWatchEvery, [this] { Watch(); });
+  threads_.operations().PostAfter(kWatchEvery, [this] { Watch(); });
 }
 
 std::string Server::Parts::RenderMetrics() const {
@@ -473,15 +423,14 @@ void Server::Parts::MakeTransport() {
     lease_guard_->ObservePeer(from, timeout);
   };
   transport_ = std::make_unique<rpc::PeerTransport>(
-      std::move(options), clock_, region_loop_, std::make_unique<SeededRandom>(random_.Next()),
-      [this](const std::string& address) {
-        return rpc::NewH2Channel(address, region_loop_, PeerChannel(to_nodes_));
+      std::move(options), clock_, threads_.region_loop(),
+      std::make_unique<SeededRandom>(random_.Next()), [this](const std::string& address) {
+        return rpc::NewH2Channel(address, threads_.region_loop(), PeerChannel(to_nodes_));
       });
   lease_guard_ =
       std::make_unique<store::LeaseGuard>(*transport_, ElectionTimeout(), clock_, logger_);
-  bulk_loop_.Post([] { posix::RunInBackground(kBackgroundNice); });
-  transport_->SendBulkBy(bulk_loop_, [this](const std::string& address) {
-    return rpc::NewH2Channel(address, bulk_loop_, PeerChannel(to_nodes_));
+  transport_->SendBulkBy(threads_.bulk_loop(), [this](const std::string& address) {
+    return rpc::NewH2Channel(address, threads_.bulk_loop(), PeerChannel(to_nodes_));
   });
   for (const placement::Member& member : cluster_.members) {
     transport_->SetAddress(member.store, member.address);
@@ -540,7 +489,6 @@ std::uint64_t Server::Parts::FreeBytes() {
 }
 
 Status Server::Parts::OpenNode(const Process& process) {
-  log_executors_.clear();  // Of an attempt that failed.
   engine::RocksOptions engine_options;
   engine_options.directory = EngineDirectory();
   engine_options.block_cache = &block_cache_;
@@ -553,12 +501,6 @@ Status Server::Parts::OpenNode(const Process& process) {
       std::min(engine_options.kept_free_bytes, options_.replica.disk_reserve_bytes / 4);
   engine_options.hurry = &hurry_;
   engine_options.logger = &logger_;
-  std::vector<Executor*> log;
-  for (std::size_t i = 0; i < options_.log_streams; ++i) {
-    log_executors_.push_back(
-        std::make_unique<posix::ThreadExecutor>(i == 0 ? "log" : "log-" + std::to_string(i)));
-    log.push_back(log_executors_.back().get());
-  }
   node::Node::Options node_options = NodeOptionsOf(options_);
   node_options.cluster = cluster_;
   node_options.identity = identity_;
@@ -570,13 +512,8 @@ Status Server::Parts::OpenNode(const Process& process) {
            .random = random_,
            .files = encryption_ == nullptr ? files_ : encryption_->files(),
            .transport = *lease_guard_,
-           .executors = {.regions = PointersTo<Executor>(region_loops_),
-                         .apply = {&apply_executor_},
-                         .log = std::move(log),
-                         .background = &background_executor_,
-                         .reads = &reads_executor_,
-                         .queries = PointersTo<Executor>(query_executors_)},
-           .requests = client_loop_,
+           .executors = threads_.StartForStore(options_.log_streams),
+           .requests = threads_.client_loop(),
            .logger = logger_,
            .open_engine = [engine_options] { return engine::OpenRocksEngine(engine_options); },
            .on_failure =
@@ -613,7 +550,7 @@ void Server::Parts::RegisterStoreCalls(rpc::Methods& methods) {
   batch_ = std::make_unique<rpc::BatchService>(*raw_, *txn_, *store_calls_, rpc::BatchLimits(),
                                                &slow_, &unsupported_);
   batch_->Register(&methods);
-  imports_ = std::make_unique<rpc::ImportService>(node_->store(), *query_executors_.back(), served);
+  imports_ = std::make_unique<rpc::ImportService>(node_->store(), threads_.imports(), served);
   imports_->Register(&methods);
 }
 
@@ -633,7 +570,7 @@ Status Server::Parts::Listen(const Process& process) {
   settings_->Register(node_->placement(), &methods);
   RegisterDiagnosis({.metrics = [this] { return rpc::RenderNodeMetrics(*node_) + RenderMetrics(); },
                      .recent_log = process.recent_log,
-                     .executor = operator_executor_},
+                     .executor = threads_.operations()},
                     &methods);
   transport_->Register(methods);
   rpc::RegisterHealth(methods, [this] { return serving_.load(std::memory_order_relaxed); });
@@ -659,8 +596,8 @@ Status Server::Parts::Listen(const Process& process) {
   server.forward.tls = to_nodes_.tls;
   server.forward.current = [this] { return NodeAddresses(); };
   server.forward.self = cluster_.Find(identity_.name)->address;
-  RUTILE_ASSIGN_OR_RETURN(server_, rpc::StartH2Server(server, std::move(methods),
-                                                      PointersTo<posix::EventLoop>(client_loops_)));
+  RUTILE_ASSIGN_OR_RETURN(server_,
+                          rpc::StartH2Server(server, std::move(methods), threads_.client_loops()));
   address_ = options_.listen;
   return options_.status_listen.empty() ? Status() : ListenForStatus();
 }
@@ -695,7 +632,7 @@ std::vector<std::string> Server::Parts::NodeAddresses() const {
 
 client::Connect Server::Parts::ClientConnect() {
   return [this](const std::string& address) {
-    return rpc::NewH2Channel(address, client_loop_, to_nodes_);
+    return rpc::NewH2Channel(address, threads_.client_loop(), to_nodes_);
   };
 }
 
@@ -703,7 +640,7 @@ std::shared_ptr<client::RegionCalls> Server::Parts::NewRegionCalls() {
   const client::RawClientOptions options{
       .endpoints = NodeAddresses(), .timeout = kSplitTime, .api = identity_.api};
   return std::make_shared<client::RegionCalls>(options, ClientConnect(), clock_,
-                                               background_executor_);
+                                               threads_.background());
 }
 
 void Server::Parts::StartGarbageKeeper() {
@@ -724,7 +661,7 @@ void Server::Parts::StartGarbageKeeper() {
                                       [this](const Result<client::GarbageRound>& round) {
                                         garbage_report_.OnRound(round);
                                       }},
-      ClientConnect(), clock_, garbage_random_, background_executor_);
+      ClientConnect(), clock_, garbage_random_, threads_.background());
   garbage_->Start();
 }
 
@@ -747,21 +684,9 @@ void Server::Parts::Drain() {
   }
 }
 
-void Server::Parts::StopExecutors() {
-  operator_executor_.Shutdown();
-  for (const auto& executor : log_executors_) executor->Shutdown();
-  apply_executor_.Shutdown();
-  background_executor_.Shutdown();
-  reads_executor_.Shutdown();
-  for (const auto& executor : query_executors_) executor->Shutdown();
-  for (const auto& loop : region_loops_) loop->Shutdown();
-  bulk_loop_.Shutdown();
-  for (const auto& loop : client_loops_) loop->Shutdown();
-}
-
 void Server::Parts::Stop() {
   serving_ = false;
-  operator_executor_.Shutdown();
+  threads_.operations().Shutdown();
   if (garbage_ != nullptr) garbage_->Stop();
   Drain();
   http_.reset();
@@ -769,7 +694,7 @@ void Server::Parts::Stop() {
   server_->Stop(kGraceTime);
   node_->Stop();
   hurry_ = true;
-  StopExecutors();
+  threads_.Shutdown();
   if (Status status = node_->Flush(); !status.ok()) {
     RUTILE_LOG(logger_, kWarn, "the engine was not flushed; the next start has more to redo",
                {"error", status.ToString()});

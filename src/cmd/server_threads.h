@@ -1,0 +1,56 @@
+#pragma once
+
+#include <cstddef>
+#include <memory>
+#include <vector>
+
+#include "env/env.h"
+#include "env/posix/event_loop.h"
+#include "env/posix/thread_executor.h"
+#include "store/store.h"
+
+namespace rutile::cmd {
+
+// The threads of one server. ARCHITECTURE.md says what runs on each and what it may block on.
+//
+// The threads start with the object and stop in Shutdown(). The executors stay valid until the
+// object is destroyed, so whoever still posts to them afterwards does no harm.
+//
+// The accessors are safe from any thread. The other methods belong to the thread that starts and
+// stops the server.
+class ServerThreads {
+ public:
+  explicit ServerThreads(std::size_t processors);
+
+  // Starts one thread for each log stream, in place of those of an earlier call, and returns all
+  // the executors that a store needs.
+  store::Store::Executors StartForStore(std::size_t log_streams);
+  void Shutdown();
+
+  std::vector<posix::EventLoop*> client_loops() const;
+  // The first client loop also carries the calls that the node itself makes.
+  posix::EventLoop& client_loop() { return *client_loops_.front(); }
+  // The first region loop also carries the streams between nodes.
+  posix::EventLoop& region_loop() { return *region_loops_.front(); }
+  posix::EventLoop& bulk_loop() { return bulk_loop_; }
+  Executor& background() { return background_; }
+  Executor& imports() { return *queries_.back(); }
+  // Applies changed settings, certificates and keys.
+  posix::ThreadExecutor& operations() { return operations_; }
+
+ private:
+  using Loops = std::vector<std::unique_ptr<posix::EventLoop>>;
+  using Threads = std::vector<std::unique_ptr<posix::ThreadExecutor>>;
+
+  const Loops client_loops_;
+  const Loops region_loops_;
+  posix::EventLoop bulk_loop_{"bulk"};
+  Threads log_;
+  posix::ThreadExecutor apply_{"apply"};
+  posix::ThreadExecutor background_;
+  posix::ThreadExecutor reads_{"reads"};
+  Threads queries_;
+  posix::ThreadExecutor operations_{"operator"};
+};
+
+}  // namespace rutile::cmd
