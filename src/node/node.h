@@ -8,6 +8,7 @@
 
 #include "base/live.h"
 #include "base/log.h"
+#include "base/problem.h"
 #include "base/status.h"
 #include "base/task.h"
 #include "engine/kv_engine.h"
@@ -125,6 +126,8 @@ class Node {
   // The cluster's time, by which what is served here lasts or expires.
   const Clock& cluster_clock() const { return cluster_clock_; }
   const engine::KvEngine& engine() const { return *engine_; }
+  // Where components report problems, which become part of the cluster's health.
+  ProblemRegistry& problems() { return problems_; }
 
   // The state of this node as JSON: identity, members, and each replica with its cursors;
   // docs/operations/status.md. `done` runs on an executor of the node.
@@ -152,6 +155,7 @@ class Node {
   const Instant started_;
   Live<Duration> dead_after_;
   const std::function<ProcessStatus()> process_status_;
+  ProblemRegistry problems_;
   std::unique_ptr<engine::KvEngine> engine_;
   std::shared_ptr<kv::GarbageFilter> garbage_filter_;
   // Also while no replica of placement's is here: on a node that joins it comes later.
