@@ -104,11 +104,14 @@ std::size_t RunQuery(const engine::Snapshot& snapshot, const tipb::DAGRequest& p
   cop::Request request{.data = std::make_shared<const std::string>(plan.SerializeAsString()),
                        .ranges = {{plans::RowKey(0), plans::RowKey(INT64_MAX)}},
                        .page_rows = 50'000};
+  cop::MemoryBudget memory(std::size_t{1} << 30);
   for (std::size_t bytes = 0;;) {
     const auto query =
-        cop::Query::Prepare(
-            request,
-            {.snapshot = snapshot, .view = view, .locks = locks, .within = {}, .clock = clock})
+        cop::Query::Prepare(request, {.snapshot = snapshot,
+                                      .view = view,
+                                      .locks = locks,
+                                      .within = {},
+                                      .resources = {.memory = memory, .clock = clock}})
             .value();
     for (cop::Query::Progress progress; !progress.is_done; bytes += progress.read_bytes) {
       progress = query->Step().value();
