@@ -2,6 +2,7 @@
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
+#include <cctype>
 #include <map>
 
 #include "base/host_port.h"
@@ -16,9 +17,8 @@ namespace {
 Result<LogLevel> ParseLevel(const std::string& name) {
   for (const LogLevel level :
        {LogLevel::kDebug, LogLevel::kInfo, LogLevel::kWarn, LogLevel::kError}) {
-    std::string known(ToString(level));
-    for (char& c : known) c = static_cast<char>(c | 0x20);
-    if (known == name) return level;
+    const auto upper = [](unsigned char c) { return std::toupper(c); };
+    if (std::ranges::equal(ToString(level), name, {}, upper, upper)) return level;
   }
   return Status(Code::kInvalidArgument,
                 "--log-level " + name + ": there are debug, info, warn and error");
