@@ -7,18 +7,35 @@
 set_target_properties(rutile PROPERTIES INSTALL_RPATH "$ORIGIN/../lib/rutile")
 target_link_options(rutile PRIVATE -Wl,--disable-new-dtags)
 install(TARGETS rutile RUNTIME COMPONENT program)
-install(FILES ${PROJECT_SOURCE_DIR}/LICENSE DESTINATION ${CMAKE_INSTALL_DOCDIR} COMPONENT program)
-install(DIRECTORY ${PROJECT_SOURCE_DIR}/docs/operations DESTINATION ${CMAKE_INSTALL_DOCDIR} COMPONENT program)
-# Of Debian's package only: its places are not below a prefix.
-install(FILES ${PROJECT_SOURCE_DIR}/packaging/rutile.service DESTINATION /lib/systemd/system
-        COMPONENT service EXCLUDE_FROM_ALL)
-install(FILES ${PROJECT_SOURCE_DIR}/packaging/rutile.toml DESTINATION /etc/rutile
+set(packaging ${PROJECT_SOURCE_DIR}/packaging)
+install(DIRECTORY ${packaging}/monitoring DESTINATION ${CMAKE_INSTALL_DATADIR}/rutile COMPONENT program)
+install(PROGRAMS ${packaging}/scheduled-backup DESTINATION ${CMAKE_INSTALL_DATADIR}/rutile COMPONENT program)
+
+# The manual and what it links to keep the layout of the repository, so that the links work.
+install(DIRECTORY docs examples DESTINATION ${CMAKE_INSTALL_DOCDIR} COMPONENT program)
+foreach(file LICENSE README.md ARCHITECTURE.md CHANGELOG.md CONTRIBUTING.md src/raft/testing/etcd_differences.txt
+        tests/clients/README.md tests/scenarios/entry-that-was-cut-comes-back.scenario tests/tidb/README.md)
+  cmake_path(GET file PARENT_PATH directory)
+  install(FILES ${file} DESTINATION ${CMAKE_INSTALL_DOCDIR}/${directory} COMPONENT program)
+endforeach()
+
+# Only the Debian package has these. scripts/package generates the notices and the changelog.
+install(FILES ${packaging}/rutile.service ${packaging}/rutile-backup.service ${packaging}/rutile-backup.timer
+              ${packaging}/rutile-log-backup.service
+        DESTINATION /lib/systemd/system COMPONENT service EXCLUDE_FROM_ALL)
+install(FILES ${packaging}/rutile.toml DESTINATION /etc/rutile COMPONENT service EXCLUDE_FROM_ALL)
+install(FILES ${packaging}/backup.env DESTINATION /etc/rutile PERMISSIONS OWNER_READ OWNER_WRITE
+        COMPONENT service EXCLUDE_FROM_ALL)  # It may hold credentials.
+install(FILES ${packaging}/copyright DESTINATION ${CMAKE_INSTALL_DOCDIR} COMPONENT service EXCLUDE_FROM_ALL)
+install(DIRECTORY ${PROJECT_BINARY_DIR}/debian-doc/ DESTINATION ${CMAKE_INSTALL_DOCDIR} OPTIONAL
         COMPONENT service EXCLUDE_FROM_ALL)
 
 set(CPACK_GENERATOR DEB)
 set(CPACK_PACKAGE_NAME rutile)
-set(CPACK_PACKAGE_CONTACT "The Rutile developers <rutile@localhost>")
+set(CPACK_PACKAGE_CONTACT "The Rutile developers <rutile@example.org>")
 set(CPACK_PACKAGE_DESCRIPTION_SUMMARY "distributed, transactional, ordered key-value store")
+set(CPACK_DEBIAN_PACKAGE_DESCRIPTION "Rutile replaces TiKV and PD with one binary and speaks their protocols, so
+TiDB, JuiceFS and other TiKV clients run on it unmodified.")
 set(CPACK_PACKAGING_INSTALL_PREFIX /usr)
 set(CPACK_STRIP_FILES ON)
 set(CPACK_COMPONENTS_ALL program service)
@@ -26,9 +43,9 @@ set(CPACK_COMPONENTS_GROUPING ALL_COMPONENTS_IN_ONE)
 set(CPACK_DEB_COMPONENT_INSTALL ON)
 set(CPACK_DEBIAN_FILE_NAME DEB-DEFAULT)
 set(CPACK_DEBIAN_PACKAGE_SECTION database)
-set(CPACK_DEBIAN_PACKAGE_DEPENDS "adduser, tzdata")
+set(CPACK_DEBIAN_PACKAGE_DEPENDS "adduser, init-system-helpers, tzdata")
+set(CPACK_DEBIAN_PACKAGE_RECOMMENDS ca-certificates)
 set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS ON)
-set(packaging ${PROJECT_SOURCE_DIR}/packaging)
 set(CPACK_DEBIAN_PACKAGE_CONTROL_EXTRA
     ${packaging}/postinst ${packaging}/prerm ${packaging}/postrm ${packaging}/conffiles)
 set(CPACK_DEBIAN_PACKAGE_CONTROL_STRICT_PERMISSION ON)
