@@ -146,9 +146,16 @@ TEST_F(Encryption, AfterARotationTheOldMasterKeyIsNeitherNeededNorOfUse) {
   EXPECT_FALSE(again->IsCurrent(HeaderOf("once")));
 }
 
+TEST_F(Encryption, KeysThatLackTheOneInUseDoNotRotateIt) {
+  EXPECT_FALSE(keyring_->OpensWith({Master('b'), Master('c')}));
+  EXPECT_EQ(Code::kFailedPrecondition,
+            keyring_->Rotate(base_, {Master('b'), Master('c')}).status().code());
+  EXPECT_TRUE(Keyring::Open(base_, {Master('a')}).ok());
+}
+
 TEST_F(Encryption, ARecycledFileTakesTheNewestKey) {
   Write("spare", "first life");
-  ASSERT_TRUE(keyring_->Rotate(base_, {Master('b')}).value());
+  ASSERT_TRUE(keyring_->Rotate(base_, {Master('b'), Master('a')}).value());
   ASSERT_TRUE(files_->Open("spare").value()->WriteAt(0, "second").ok());
   ASSERT_TRUE(files_->Rename("spare", "log").ok());
   EXPECT_TRUE(keyring_->IsCurrent(HeaderOf("log")));
@@ -162,7 +169,7 @@ TEST_F(Encryption, AFileThatACrashLeftWithoutAHeaderOpens) {
 
 TEST_F(Encryption, DamagedAndOutdatedKeysAreNamed) {
   const std::string first = base_.ReadAll("KEYS").value();
-  ASSERT_TRUE(keyring_->Rotate(base_, {Master('b')}).value());
+  ASSERT_TRUE(keyring_->Rotate(base_, {Master('b'), Master('a')}).value());
   Write("once", "new");
   Write("KEYS", first);
   const auto outdated = Keyring::Open(base_, {Master('a')}).value();

@@ -123,6 +123,9 @@ Result<std::unique_ptr<Keyring>> Keyring::Open(FileSystem& files, const MasterKe
 
 Result<bool> Keyring::Rotate(FileSystem& files, const MasterKeys& masters) {
   if (masters.front() == master_) return false;
+  if (!master_.empty() && !OpensWith(masters)) {
+    return Status(Code::kFailedPrecondition, "the key in use is not among the given keys");
+  }
   std::vector<std::string> keys;
   {
     MutexLock lock(mutex_);
@@ -135,6 +138,19 @@ Result<bool> Keyring::Rotate(FileSystem& files, const MasterKeys& masters) {
   MutexLock lock(mutex_);
   keys_ = std::move(keys);
   return true;
+}
+
+bool Keyring::OpensWith(const MasterKeys& masters) const {
+  return std::ranges::find(masters, master_) != masters.end();
+}
+
+Status Keyring::Save(FileSystem& files) const {
+  std::vector<std::string> keys;
+  {
+    MutexLock lock(mutex_);
+    keys = keys_;
+  }
+  return SaveKeys(files, master_, keys);
 }
 
 std::string Keyring::NewHeader() const {

@@ -34,7 +34,13 @@ class Keyring {
 
   // Unless the first of `masters` is in use: adds a data key for new files, and encrypts all of
   // them with that one. Returns whether it did. From then on no other master key is needed.
+  // Returns kFailedPrecondition and changes nothing if `masters` lack the key in use: then they
+  // were more likely overwritten than rotated, and the operator's copy of that key must stay valid.
   Result<bool> Rotate(FileSystem& files, const MasterKeys& masters);
+  // Returns whether `masters` contain the key in use. Must not run concurrently with Rotate().
+  bool OpensWith(const MasterKeys& masters) const;
+  // Writes the keys to their file again. Must not run concurrently with Rotate().
+  Status Save(FileSystem& files) const;
 
   // Of a new file.
   std::string NewHeader() const;
