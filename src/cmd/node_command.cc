@@ -155,6 +155,12 @@ Status Remove(const NodeFlags& flags, ClientSession& session) {
 
 // A new node takes the place of an old one.
 Status Replace(const NodeFlags& flags, ClientSession& session) {
+  if (flags.node == flags.other) {
+    return Status(Code::kInvalidArgument,
+                  "to replace a node under the same name, stop it and start an empty one with "
+                  "`rutile serve --name " +
+                      flags.node + " --join ADDRESS`; no command is needed");
+  }
   const posix::PosixClock clock;
   const Instant began = clock.Now();
   for (bool is_told = false;; is_told = true) {

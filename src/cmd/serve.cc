@@ -14,6 +14,7 @@
 #include "cmd/commands.h"
 #include "cmd/config_file.h"
 #include "cmd/data_encryption.h"
+#include "cmd/loopback_check.h"
 #include "cmd/node_names.h"
 #include "cmd/node_settings.h"
 #include "cmd/secrets.h"
@@ -34,6 +35,7 @@ struct ServeCommand {
   std::string config = {};
   bool check_config = false;
   bool restore_identity = false;
+  bool allow_unencrypted = false;
 };
 
 // Whoever dials this node must be able to trust it. What heals by itself is only told.
@@ -60,6 +62,20 @@ Status CheckFiles(const ServerOptions& server, bool is_strict) {
     RUTILE_RETURN_IF_ERROR(ReadMasterKeys(server.encryption_key_file).status());
   }
   return CheckOwnCertificate(server, is_strict);
+}
+
+// Reports what a start would refuse or warn about, without changing the data directory.
+Status PreviewStart(FileSystem& files, const ServerOptions& options) {
+  if (files.Exists(crypto::Keyring::kFileName)) {
+    RUTILE_RETURN_IF_ERROR(DataEncryption::Open(files, options.encryption_key_file).status());
+  }
+  for (const std::optional<Problem>& problem :
+       {FindLoopbackProblem(options),
+        FindKeyFileExposure(options.name, options.encryption_key_file)}) {
+    if (!problem) continue;
+    std::fprintf(stderr, "warning: %s; %s\n", problem->what.c_str(), problem->action.c_str());
+  }
+  return {};
 }
 
 // Signals are taken by the main thread only, in sigwait: no handler, no work in a signal's context.
@@ -168,6 +184,7 @@ int Serve(ServeCommand* serve, CLI::App& command) {
   const Result<ResolvedSettings> resolved = Resolve(given, heard.value());
   if (!resolved.ok()) return Fail(resolved.status());
   ServerOptions options = resolved.value().server;
+  options.allow_unencrypted = serve->allow_unencrypted;
   if (const Status names = CheckNodeNames(options); !names.ok()) {
     // A node that an earlier release created with such a text must still start.
     const bool is_new = node::LoadIdentity(files).status().code() == Code::kNotFound;
@@ -180,6 +197,7 @@ int Serve(ServeCommand* serve, CLI::App& command) {
     for (const std::string& warning : resolved.value().warnings) {
       std::fprintf(stderr, "warning: %s\n", warning.c_str());
     }
+    if (Status status = PreviewStart(files, options); !status.ok()) return Fail(status);
     return Say("the configuration is good");
   }
   return serve->restore_identity ? Restore(options) : RunNode(options, given);
@@ -189,6 +207,8 @@ ServeCommand& AddServeCommand(CLI::App* command, int* exit_code) {
   const auto serve = std::make_shared<ServeCommand>();
   command->add_option("--config", serve->config, "TOML file; its keys are these options' names");
   AddSettings(command, &serve->settings);
+  command->add_flag("--allow-unencrypted", serve->allow_unencrypted,
+                    "Let a new node without --encryption-key-file join an encrypted cluster");
   command->callback([serve, command, exit_code] { *exit_code = Serve(serve.get(), *command); });
   return *serve;
 }

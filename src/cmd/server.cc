@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <atomic>
+#include <set>
 #include <thread>
 #include <utility>
 #include <vector>
@@ -15,9 +16,13 @@
 #include "cmd/data_encryption.h"
 #include "cmd/diagnosis.h"
 #include "cmd/election_timeout_file.h"
+#include "cmd/joining.h"
+#include "cmd/loopback_check.h"
 #include "cmd/make_room.h"
 #include "cmd/node_settings.h"
+#include "cmd/own_address.h"
 #include "cmd/own_cluster.h"
+#include "cmd/peer_finder.h"
 #include "cmd/profiles.h"
 #include "cmd/secrets.h"
 #include "cmd/server_threads.h"
@@ -106,6 +111,7 @@ node::Node::Options NodeOptionsOf(const ServerOptions& options) {
           .balance = {.dead_after = options.replace_after, .merge_after = options.merge_after},
           .cluster_version = options.cluster_version,
           .zone = options.zone,
+          .is_encrypted = !options.encryption_key_file.empty(),
           .wal = options.log};
 }
 
@@ -180,6 +186,9 @@ class Server::Parts {
   // They come and go while the node runs.
   void TakeNodes(const std::vector<placement::Member>& nodes);
   void LeaveForGood(const std::function<void()>& on_removed);
+  void StartPeerFinder(const Process& process);
+  void ReportLoopback();
+  void WatchEncryption();
   Status AwaitPlacement(const Process& process);
   Status AwaitOwnName(const Process& process);
   Status OpenNode(const Process& process);
@@ -247,7 +256,9 @@ class Server::Parts {
   std::unique_ptr<rpc::Server> server_;
   std::unique_ptr<rpc::HttpStatusServer> http_;
   std::unique_ptr<client::GarbageKeeper> garbage_;  // Null: this node makes no rounds.
+  std::unique_ptr<PeerFinder> peer_finder_;
   std::atomic<bool> serving_ = false;
+  std::atomic<bool> is_removed_ = false;
 };
 
 Status Server::Parts::Start(const Process& process) {
@@ -280,6 +291,9 @@ Status Server::Parts::Start(const Process& process) {
   hurry_ = false;
   node_->Start();
   RUTILE_RETURN_IF_ERROR(Listen(process));
+  ReportLoopback();
+  WatchEncryption();
+  StartPeerFinder(process);
   RUTILE_RETURN_IF_ERROR(AwaitPlacement(process));
   threads_.operations().Post([this] {
     StartGarbageKeeper();
@@ -306,7 +320,6 @@ Status Server::Parts::Secure(const Process& process) {
   RUTILE_ASSIGN_OR_RETURN(encryption_,
                           DataEncryption::OpenOrBegin(files_, options_.encryption_key_file));
   if (encryption_ != nullptr) {
-    encryption_->Rotate(logger_);
     RUTILE_RETURN_IF_ERROR(encryption_->RepairIngestedSsts(kEngineDirectory, logger_));
   }
   RUTILE_ASSIGN_OR_RETURN(
@@ -335,7 +348,7 @@ void Server::Parts::Reconfigure(const ServerOptions& next) {
 void Server::Parts::Watch() {
   settings_->Take(*node_->placement().View()->settings);
   if (certificates_ != nullptr) certificates_->Look(options_.advertise);
-  if (encryption_ != nullptr) encryption_->Rotate(logger_);
+  WatchEncryption();
   if (const std::optional<std::string> exception = TakeLastCaughtException()) {
     RUTILE_LOG(logger_, kError, "a call failed with an exception", {"error", *exception},
                {"total", std::to_string(CaughtExceptionCount())});
@@ -366,6 +379,9 @@ Status Server::Parts::FindCluster(const Process& process) {
                              .connect = ClientConnect(),
                              .pause = process.pause};
   RUTILE_ASSIGN_OR_RETURN(OwnCluster own, FindOwnCluster(finder, &options_));
+  RUTILE_RETURN_IF_ERROR(CheckIsWanted(finder, own, options_));
+  // A node must start on a full disk, too. Without the file it only keeps its earlier address.
+  static_cast<void>(SaveOwnAddress(files_, options_));
   cluster_ = std::move(own.cluster);
   identity_ = std::move(own.identity);
   MutexLock lock(nodes_mutex_);
@@ -374,6 +390,7 @@ Status Server::Parts::FindCluster(const Process& process) {
 }
 
 void Server::Parts::TakeNodes(const std::vector<placement::Member>& nodes) {
+  if (is_removed_) return;
   for (const placement::Member& node : nodes) transport_->SetAddress(node.store, node.address);
   {
     MutexLock lock(nodes_mutex_);
@@ -386,6 +403,7 @@ void Server::Parts::TakeNodes(const std::vector<placement::Member>& nodes) {
 }
 
 void Server::Parts::LeaveForGood(const std::function<void()>& on_removed) {
+  if (is_removed_.exchange(true)) return;
   const Status saved = node::SaveKnownNodes(files_, {.is_removed = true});
   RUTILE_LOG(logger_, kWarn,
              "this node was removed from the cluster and stops; its data directory is not needed "
@@ -393,6 +411,35 @@ void Server::Parts::LeaveForGood(const std::function<void()>& on_removed) {
              {"node", identity_.name}, {"directory", options_.data},
              {"written_down", saved.ToString()});
   on_removed();
+}
+
+void Server::Parts::StartPeerFinder(const Process& process) {
+  std::set<std::string> seeds;
+  for (const placement::Member& member : cluster_.members) seeds.insert(member.address);
+  if (!options_.join.empty()) seeds.insert(options_.join);
+  seeds.erase(options_.advertise);
+  peer_finder_ = std::make_unique<PeerFinder>(PeerFinder::Parts{
+      .placement = node_->placement(),
+      .query = NewMemberQuery(identity_, options_),
+      .seeds = std::move(seeds),
+      .connect = ClientConnect(),
+      .on_removed = [this, on_removed = process.on_removed] { LeaveForGood(on_removed); },
+      .executor = threads_.operations(),
+      .clock = clock_,
+      .logger = logger_});
+  peer_finder_->Start();
+}
+
+void Server::Parts::ReportLoopback() {
+  const std::optional<Problem> problem = FindLoopbackProblem(options_, cluster_.members);
+  if (!problem) return;
+  RUTILE_LOG(logger_, kWarn, problem->what, {"action", problem->action});
+  node_->problems().Set(problem->kind, *problem);
+}
+
+void Server::Parts::WatchEncryption() {
+  if (encryption_ == nullptr) return ReportMissingEncryption(node_->placement(), node_->problems());
+  encryption_->CheckKeys(name(), logger_, node_->problems());
 }
 
 // A node that joins gets what placement knows a moment later, and could not answer before.
@@ -406,6 +453,7 @@ Status Server::Parts::AwaitPlacement(const Process& process) {
       RUTILE_LOG(logger_, kInfo, "the node waits for what placement knows", {"name", name()});
     }
     if (process.pause && !process.pause(kPlacementPoll)) {
+      if (is_removed_) return RemovedNodeError(identity_);
       return Status(Code::kUnavailable, "the node was stopped before it had joined");
     }
     if (!process.pause) std::this_thread::sleep_for(kPlacementPoll);
@@ -595,7 +643,7 @@ Status Server::Parts::Listen(const Process& process) {
   server.metrics = &server_metrics_;
   server.forward.tls = to_nodes_.tls;
   server.forward.current = [this] { return NodeAddresses(); };
-  server.forward.self = cluster_.Find(identity_.name)->address;
+  server.forward.self = cluster_.Find(identity_.store)->address;
   RUTILE_ASSIGN_OR_RETURN(server_,
                           rpc::StartH2Server(server, std::move(methods), threads_.client_loops()));
   address_ = options_.listen;
@@ -616,7 +664,7 @@ Status Server::Parts::ListenForStatus() {
                  /*is_encrypted=*/certificates_ != nullptr, extras));
   status_address_ = options_.status_listen;
   node_->placement().SetStatusAddress(ReachableAddress(
-      options_.status_listen, http_->port(), node_->cluster().Find(identity_.name)->address));
+      options_.status_listen, http_->port(), node_->cluster().Find(identity_.store)->address));
   return {};
 }
 

@@ -61,6 +61,8 @@ struct ServerOptions {
   std::string secret_file = {};
   std::string audit_log = {};
   std::string encryption_key_file = {};
+  // An empty node without a key may join a cluster that has encrypted nodes.
+  bool allow_unencrypted = false;
 };
 
 // Settings as an operator has written them for one node, by name.

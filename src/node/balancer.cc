@@ -216,11 +216,14 @@ void Balancer::TendPlacement() {
     using State = GroupNode::State;
     const Duration silent = SilenceOf(store);
     const bool leaves = store.state == placement::StoreState::kLeaving;
+    // The group must not shrink just before the replacement for one of its voters starts.
+    const bool is_starting = store.state == placement::StoreState::kFilling && !store.silent_for;
     nodes.push_back({.store = store.info.id,
-                     .state = leaves                         ? State::kLeaving
-                              : silent > options_.dead_after ? State::kDead
-                              : silent > kSilence            ? State::kSilent
-                                                             : State::kUp,
+                     .state = leaves                             ? State::kLeaving
+                              : is_starting && silent > kSilence ? State::kSilent
+                              : silent > options_.dead_after     ? State::kDead
+                              : silent > kSilence                ? State::kSilent
+                                                                 : State::kUp,
                      .zone = store.news.zone});
   }
   std::optional<GroupStep> step = NextGroupStep(*gate->region, gate->self, nodes);
@@ -253,7 +256,7 @@ void Balancer::ChangePlacement(std::vector<store::MemberStep> steps) {
 bool Balancer::IsKnownToBeEmpty(const placement::StoreStatus& store, const DrawnCluster& drawn) {
   const Instant now = parts_.clock.Now();
   const Instant since = empty_since_.try_emplace(store.info.id, now).first->second;
-  const bool is_gone = SilenceOf(store) > options_.dead_after;
+  const bool is_gone = SilenceOf(store) > std::min(kSilence, options_.dead_after);
   if (!is_gone && store.news.replicas.value_or(0) > 0) return false;
   return std::ranges::all_of(drawn.regions,
                              [&](const Route& route) { return route.at >= since + kOutOfDate; });

@@ -125,6 +125,11 @@ const placement::Member* ClusterSpec::Find(std::string_view name) const {
   return nullptr;
 }
 
+const placement::Member* ClusterSpec::Find(StoreId store) const {
+  const auto found = std::ranges::find(members, store, &placement::Member::store);
+  return found == members.end() ? nullptr : &*found;
+}
+
 std::vector<store::Region> ClusterSpec::InitialRegions() const {
   std::vector<store::Region> regions;
   if (!begins) return regions;

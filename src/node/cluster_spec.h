@@ -38,6 +38,7 @@ struct ClusterSpec {
                            std::vector<placement::Member> nodes);
 
   const placement::Member* Find(std::string_view name) const;
+  const placement::Member* Find(StoreId store) const;
   // The placement group, with a peer on every member, and one region that holds all keys. None of a
   // cluster that has begun.
   std::vector<store::Region> InitialRegions() const;

@@ -131,15 +131,16 @@ Result<std::unique_ptr<Node>> Node::Open(Options options, Environment environmen
   node->raw_ =
       std::make_unique<kv::RawKv>(*node->store_, node->cluster_clock_, own.raw, own.identity.api);
 
-  const placement::Member* member = own.cluster.Find(own.identity.name);
+  const placement::Member* member = own.cluster.Find(own.identity.store);
   node->placement_ = std::make_unique<placement::Placement>(
       placement::Placement::Options{.cluster = own.identity.cluster,
                                     .self = {.id = own.identity.store,
-                                             .name = member->name,
+                                             .name = own.identity.name,
                                              .address = member->address,
                                              .version = kReportedVersion},
                                     .nodes = own.cluster.members,
                                     .zone = own.zone,
+                                    .is_encrypted = own.is_encrypted,
                                     .replicas = own.cluster.replicas,
                                     .cluster_version = own.cluster_version,
                                     .on_nodes = std::move(environment.on_nodes),

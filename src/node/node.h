@@ -58,6 +58,7 @@ class Node {
     // See placement::Placement::Options.
     std::uint64_t cluster_version = placement::cluster_version::kNewest;
     std::string zone = {};
+    bool is_encrypted = false;
     wal::Options wal = {};
   };
   struct Environment {

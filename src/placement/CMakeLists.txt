@@ -5,6 +5,7 @@ rutile_library(placement
           value_commands.cc value_feed.cc value_watchers.cc values.cc wall_clocks.cc command_limits.cc value_budget.cc
           scheduling_rules.cc
           keyspace_gc.cc
+          replacement.cc
   DEPS base codec engine env store)
 
 rutile_test(placement
@@ -15,4 +16,5 @@ rutile_test(placement
           value_apply_test.cc value_commands_test.cc value_feed_test.cc values_test.cc wall_clocks_test.cc
           command_limits_test.cc
           scheduling_rules_test.cc
+          replacement_test.cc
   DEPS placement)

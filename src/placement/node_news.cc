@@ -22,6 +22,7 @@ enum Field : std::uint64_t {
   kIsSlow = 13,
   kReplicas = 14,
   kReadP99 = 15,
+  kIsEncrypted = 23,
 };
 
 std::string EncodeNumber(std::uint64_t number) {
@@ -47,6 +48,7 @@ std::string Encode(const NodeNews& news) {
   Put(kProcess, EncodeNumber(news.process), &out);
   Put(kFreeMib, EncodeNumber(news.free_mib), &out);
   if (!news.zone.empty()) Put(kZone, news.zone, &out);
+  if (news.is_encrypted) Put(kIsEncrypted, EncodeNumber(1), &out);
   if (news.is_stopping) Put(kIsStopping, EncodeNumber(1), &out);
   if (news.is_slow) Put(kIsSlow, EncodeNumber(1), &out);
   if (news.replicas) Put(kReplicas, EncodeNumber(*news.replicas), &out);
@@ -85,6 +87,7 @@ std::optional<NodeNews> DecodeNodeNews(std::string_view bytes) {
       case kRequests: news.load.requests_per_second = number.Varint(); break;
       case kWriteP99: news.load.write_p99_us = number.Varint(); break;
       case kReadP99: news.load.read_p99_us = number.Varint(); break;
+      case kIsEncrypted: news.is_encrypted = number.Varint() != 0; break;
       case kIsSlow: news.is_slow = number.Varint() != 0; break;
       case kIsStopping: news.is_stopping = number.Varint() != 0; break;
       case kReplicas: news.replicas = number.Varint(); break;

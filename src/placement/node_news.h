@@ -50,6 +50,7 @@ struct NodeNews {
   bool is_stopping = false;  // It hands over what it leads, and wants nothing to lead.
   // Of regions of keys, voters or not. Nothing: it does not say.
   std::optional<std::uint64_t> replicas = {};
+  bool is_encrypted = false;  // Its data directory is encrypted.
 
   friend bool operator==(const NodeNews&, const NodeNews&) = default;
 };

@@ -74,6 +74,7 @@ Placement::Placement(Options options, store::Store& store, StateMachine& machine
       ear_(std::make_shared<Ear>(relay_)),
       process_(clock_.MachineWallMillis()),
       began_(clock_.Now()) {
+  addresses_.Learn(options_.self.id, options_.self.address);
   KeepTime(TimestampOracle::kWindowMs);
   machine_.WatchValues([this] { watchers_.Wake(); });
   store_.Watch(ear_);
@@ -353,6 +354,7 @@ NodeNews Placement::News() {
   {
     MutexLock lock(mutex_);
     news.status_address = status_address_;
+    news.is_encrypted = options_.is_encrypted;
     news.load = load_;
     news.is_stopping = is_stopping_;
     const auto wall_ms = wall_clocks_.Common(clock_.Now());
@@ -508,6 +510,7 @@ void Placement::TakeReport(std::string_view payload) {
   info.address = reader.Bytes();
   info.version = reader.Bytes();
   if (!reader.ok()) return;
+  addresses_.Learn(info.id, info.address);
   if (View()->StateOf(info.id) == StoreState::kGone) {
     return store_.SendDatagram(
         info.id, {.channel = kReportChannel, .payload = {static_cast<char>(kRemovedFormat)}});

@@ -17,6 +17,7 @@
 #include "base/task.h"
 #include "base/time.h"
 #include "env/env.h"
+#include "placement/address_book.h"
 #include "placement/cluster_clock.h"
 #include "placement/leader_relay.h"
 #include "placement/lease_clock.h"
@@ -65,6 +66,7 @@ class Placement {
     // Those that were known before any state of placement's was here. Sorted by store.
     std::vector<Member> nodes = {};
     std::string zone = {};  // Where this node is, as far as its operator says.
+    bool is_encrypted = false;
     // How many a region should have, which the cluster keeps from then on; zero: three, or as many
     // nodes as it began with.
     std::uint64_t replicas = 0;
@@ -90,6 +92,8 @@ class Placement {
   void SetStatusAddress(std::string address);
   // What it tells of this node's load from now on.
   void SetLoad(const NodeLoad& load);
+  // Takes the address that another node has given for itself; see AddressBook.
+  void LearnAddress(StoreId store, const std::string& address) { addresses_.Learn(store, address); }
   // Tells all that this node is about to stop.
   void SayStopping();
 
@@ -241,6 +245,7 @@ class Placement {
   Executor& executor_;
   LeaderRelay relay_;
   ValueWatchers watchers_;
+  AddressBook addresses_;
   const std::shared_ptr<Ear> ear_;
   const std::uint64_t process_;  // See NodeNews.
   const Instant began_;

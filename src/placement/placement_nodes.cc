@@ -6,30 +6,42 @@
 
 #include "placement/picture.h"
 #include "placement/placement.h"
+#include "placement/replacement.h"
 
 namespace rutile::placement {
+
+namespace {
+
+// Returns the store with its latest address, and with a name that no other store has.
+Member CurrentMember(const State& state, const AddressBook& addresses, const StoreInfo& store) {
+  return {.store = store.id,
+          .name = UniqueName(state, store),
+          .address = addresses.Find(store.id, store.address)};
+}
+
+StoreInfo ToStoreInfo(const Member& node) {
+  return {.id = node.store, .name = node.name, .address = node.address};
+}
+
+}  // namespace
 
 std::optional<Member> Placement::FindNode(StoreId store) const {
   const std::shared_ptr<const State> state = View();
   const auto found = state->stores.find(store);
-  if (found != state->stores.end()) {
-    return Member{.store = store, .name = found->second.name, .address = found->second.address};
-  }
+  if (found != state->stores.end()) return CurrentMember(*state, addresses_, found->second);
   const auto known = std::ranges::find(options_.nodes, store, &Member::store);
   if (known == options_.nodes.end()) return std::nullopt;
-  return *known;
+  return CurrentMember(*state, addresses_, ToStoreInfo(*known));
 }
 
 std::vector<Member> Placement::nodes() const {
   const std::shared_ptr<const State> state = View();
-  std::map<StoreId, Member> all;
-  for (const Member& node : options_.nodes) all[node.store] = node;
-  for (const auto& [id, info] : state->stores) {
-    all[id] = {.store = id, .name = info.name, .address = info.address};
-  }
+  std::map<StoreId, StoreInfo> all = state->stores;
+  for (const Member& node : options_.nodes) all.try_emplace(node.store, ToStoreInfo(node));
   std::vector<Member> nodes;
-  for (auto& [id, node] : all) {
-    if (state->StateOf(id) != StoreState::kGone) nodes.push_back(std::move(node));
+  for (const auto& [id, info] : all) {
+    if (state->StateOf(id) == StoreState::kGone) continue;
+    nodes.push_back(CurrentMember(*state, addresses_, info));
   }
   return nodes;
 }
@@ -74,6 +86,9 @@ std::vector<StoreStatus> Placement::Stores(bool with_gone) const {
   for (auto& [id, status] : stores) {
     status.state = state->StateOf(id);
     if (status.state == StoreState::kGone && !with_gone) continue;
+    Member current = CurrentMember(*state, addresses_, status.info);
+    status.info.name = std::move(current.name);
+    status.info.address = std::move(current.address);
     if (const auto heard = heard_.find(id); heard != heard_.end()) {
       status.silent_for = now - heard->second;
     }

@@ -12,8 +12,11 @@
 #include "base/host_port.h"
 #include "base/printable.h"
 #include "codec/api_version.h"
+#include "env/posix/posix_clock.h"
+#include "placement/replacement.h"
 #include "proto/rutile/node.pb.h"
 #include "rpc/node_changes.h"
+#include "rpc/replacement_guard.h"
 
 namespace rutile::rpc {
 namespace {
@@ -42,7 +45,7 @@ std::string WhyNot(const node::Node& node, const placement::State& state,
     return "the cluster has keys of API version " + api + ", and --api-version is " +
            Printable(request.api_version()) + "; leave it out";
   }
-  if (request.cluster_version() < state.cluster_version) {
+  if (!request.is_query() && request.cluster_version() < state.cluster_version) {
     return "the cluster has version " + std::to_string(state.cluster_version) +
            ", and this program takes part up to " + std::to_string(request.cluster_version()) +
            "; run a newer one, without --cluster-version";
@@ -71,103 +74,187 @@ std::string FreeName(const std::vector<placement::StoreStatus>& stores) {
   return "n" + std::to_string(number);
 }
 
-std::string WarningOf(const Clock& clock, const JoinRequest& request) {
-  const std::int64_t ahead =
-      static_cast<std::int64_t>(request.wall_ms()) - static_cast<std::int64_t>(clock.WallMillis());
-  if (std::abs(ahead) <= kClocksApartMs) return {};
+// Compares with this machine's clock. The cluster's own time may run ahead of all machines after an
+// election.
+std::string WarningOf(const std::vector<placement::StoreStatus>& stores, StoreId self,
+                      const JoinRequest& request) {
+  const bool is_own_clock_off = std::ranges::any_of(
+      stores, [&](const auto& store) { return store.info.id == self && store.clock_off_by; });
+  const std::int64_t ahead = static_cast<std::int64_t>(request.wall_ms()) -
+                             static_cast<std::int64_t>(posix::PosixClock().WallMillis());
+  if (is_own_clock_off || std::abs(ahead) <= kClocksApartMs) return {};
   return "the clock of this node is " + std::to_string(std::abs(ahead) / 1000) + " s " +
          (ahead > 0 ? "ahead of" : "behind") + " the cluster's: set it right, by NTP for example";
+}
+
+std::string WhyNotUnencrypted(const std::vector<placement::StoreStatus>& stores) {
+  const auto encrypted =
+      std::ranges::find_if(stores, [](const auto& store) { return store.news.is_encrypted; });
+  if (encrypted == stores.end()) return {};
+  return "the cluster is encrypted at rest (node " + encrypted->info.name +
+         " is), and this node would store its data unencrypted; give it an --encryption-key-file, "
+         "or --allow-unencrypted if that is intended";
+}
+
+void DescribeNode(const placement::StoreInfo& store, KnownNode* out) {
+  out->set_store_id(store.id.value());
+  out->set_name(store.name);
+  out->set_address(store.address);
 }
 
 // A node that joins, or asks whether it still belongs here.
 class JoinCall : public std::enable_shared_from_this<JoinCall> {
  public:
-  JoinCall(node::Node& node, const JoinRequest& request, JoinResponse* response, Done done)
+  JoinCall(node::Node& node, ReplacementGuard& guard, const JoinRequest& request,
+           JoinResponse* response, Done done)
       : node_(node),
         placement_(node.placement()),
+        guard_(guard),
         request_(request),
         response_(response),
-        done_(std::move(done)) {}
+        done_(std::move(done)),
+        stores_(placement_.Stores()),
+        info_{.id = StoreId(request.store_id()),
+              .name = request.name(),
+              .address = request.address(),
+              .version = node::kReportedVersion} {}
 
   void Run() {
     const std::shared_ptr<const placement::State> state = placement_.View();
-    if (std::string why = WhyNot(node_, *state, request_); !why.empty()) return End(why);
-    response_->set_warning(WarningOf(node_.cluster_clock(), request_));
+    const bool is_of_cluster = request_.cluster_id() == node_.identity().cluster.value();
+    if (is_of_cluster && state->StateOf(info_.id) == placement::StoreState::kGone) {
+      response_->set_is_removed(true);
+      return End("it was removed from the cluster; to join again, give an empty --data");
+    }
+    std::string why = WhyNot(node_, *state, request_);
+    if (why.empty() && request_.needs_unencrypted_cluster()) why = WhyNotUnencrypted(stores_);
+    if (!why.empty() || request_.is_query()) return End(why);
+    response_->set_warning(WarningOf(stores_, placement_.self(), request_));
     placement_.ReachVersion(placement::cluster_version::kMoves,
                             [self = shared_from_this()](const Status& reached) {
                               if (!reached.ok()) return self->Fail(reached);
-                              self->request_.store_id() == 0 ? self->GetId() : self->Add();
+                              self->Admit();
                             });
   }
 
  private:
-  // Nodes that the cluster began with may not be in placement's state yet.
-  std::string WhyNotThis() const {
-    placement::State known{.store_states = placement_.View()->store_states};
-    for (const placement::Member& node : placement_.nodes()) {
-      known.stores[node.store] = {.id = node.store, .name = node.name, .address = node.address};
+  // Returns the other stores that have the node's name or address.
+  std::vector<placement::StoreStatus> FindConflicts() const {
+    const bool is_member = placement_.FindNode(info_.id).has_value();
+    std::vector<placement::StoreStatus> conflicts;
+    for (const placement::StoreStatus& store : stores_) {
+      if (store.info.id == info_.id) continue;
+      // A member may ask again after it has replaced this store.
+      if (is_member && store.state == placement::StoreState::kLeaving) continue;
+      if (store.info.name == info_.name || store.info.address == info_.address) {
+        conflicts.push_back(store);
+      }
     }
-    if (const Status valid = CheckJoiningNode(info_, known); !valid.ok()) {
-      return std::string(valid.message());
+    return conflicts;
+  }
+
+  // A node without a name inherits that of the store at its address.
+  std::string ChooseName() const {
+    for (const placement::StoreStatus& store : stores_) {
+      if (store.info.address == info_.address && store.state != placement::StoreState::kLeaving) {
+        return store.info.name;
+      }
     }
-    return placement::WhyNotJoin(known, info_);
+    return FreeName(placement_.Stores(/*with_gone=*/true));
+  }
+
+  // Returns kUnavailable if the node should ask again.
+  Status CheckConflicts(const std::vector<placement::StoreStatus>& conflicts) {
+    if (conflicts.empty()) return {};
+    for (const placement::StoreStatus& store : conflicts) {
+      DescribeNode(store.info, response_->add_conflicts());
+    }
+    for (const placement::StoreStatus& store : conflicts) {
+      const placement::StoreInfo& old = store.info;
+      if (std::ranges::count(request_.replaces(), old.id.value()) > 0) continue;
+      return Status(Code::kAlreadyExists, old.name == request_.name()
+                                              ? "the cluster has a node " + old.name + ", at " +
+                                                    old.address + "; choose another --name"
+                                              : "node " + old.name + " has the address " +
+                                                    old.address + "; choose another --listen");
+    }
+    return guard_.Check(conflicts);
+  }
+
+  void Admit() {
+    if (info_.id.IsZero() && info_.name.empty()) info_.name = ChooseName();
+    // Nodes that the cluster began with may not be in placement's state yet.
+    placement::State known;
+    for (const placement::StoreStatus& store : stores_) known.stores[store.info.id] = store.info;
+    const std::vector<placement::StoreStatus> conflicts = FindConflicts();
+    Status status = CheckJoiningNode(info_, known);
+    if (status.ok()) status = CheckConflicts(conflicts);
+    if (!status.ok()) return Fail(status);
+    if (info_.id.IsZero()) return GetId();
+
+    std::set<StoreId> replaced;
+    for (const placement::StoreStatus& store : conflicts) replaced.insert(store.info.id);
+    if (!replaced.empty()) {
+      commands_ = placement::ReplacementCommands(info_, replaced);
+    } else if (placement_.View()->stores.contains(info_.id)) {
+      commands_ = {placement::PutStore{info_}};
+    } else {
+      commands_ = {placement::AddStore{info_}};
+    }
+    ExecuteFrom(0);
   }
 
   void GetId() {
-    info_ = {.name = request_.name(), .address = request_.address()};
-    if (info_.name.empty()) info_.name = FreeName(placement_.Stores(/*with_gone=*/true));
-    // Before anything is on its disk.
-    if (std::string why = WhyNotThis(); !why.empty()) return End(why);
     placement_.NewIds(1, [self = shared_from_this()](const Result<std::uint64_t>& id) {
-      if (!id.ok()) return self->Fail(id.status());
+      if (!id.ok()) return self->Retry(id.status());
       self->info_.id = StoreId(id.value());
       self->End({});
     });
   }
 
-  void Add() {
-    info_ = {.id = StoreId(request_.store_id()),
-             .name = request_.name(),
-             .address = request_.address(),
-             .version = node::kReportedVersion};
-    if (std::string why = WhyNotThis(); !why.empty()) return End(why);
-    placement_.Execute(placement::AddStore{info_},
-                       [self = shared_from_this()](const Result<std::string>& why) {
-                         if (!why.ok()) return self->Fail(why.status());
-                         self->End(why.value());
+  void ExecuteFrom(std::size_t next) {
+    if (next == commands_.size()) return End({});
+    placement_.Execute(commands_[next],
+                       [self = shared_from_this(), next](const Result<std::string>& why) {
+                         if (!why.ok()) return self->Retry(why.status());
+                         if (!why.value().empty()) return self->End(why.value());
+                         self->ExecuteFrom(next + 1);
                        });
   }
 
+  // All steps of a join can be repeated, so an unknown outcome is no reason to give up.
+  void Retry(const Status& status) {
+    Fail(status.code() == Code::kDeadlineExceeded ? Status(Code::kUnavailable, status.message())
+                                                  : status);
+  }
   void Fail(const Status& status) {
-    RefuseChange(status, response_);
-    done_();
+    response_->set_try_again(status.code() == Code::kUnavailable);
+    End(std::string(status.message()));
   }
   void End(const std::string& error) {
     response_->set_error(error);
     response_->set_cluster_id(node_.identity().cluster.value());
+    response_->set_responder_store_id(placement_.self().value());
     response_->set_store_id(info_.id.value());
     response_->set_name(info_.name);
     response_->set_api_version(std::string(codec::ToString(node_.identity().api)));
-    const auto add = [this](const placement::Member& known) {
-      KnownNode* out = response_->add_nodes();
-      out->set_store_id(known.store.value());
-      out->set_name(known.name);
-      out->set_address(known.address);
-    };
     // The new one may be known here only in a moment.
-    add({.store = info_.id, .name = info_.name, .address = info_.address});
-    for (const placement::Member& known : placement_.nodes()) {
-      if (known.store != info_.id) add(known);
+    if (!request_.is_query()) DescribeNode(info_, response_->add_nodes());
+    for (const placement::StoreStatus& store : placement_.Stores()) {
+      if (store.info.id != info_.id) DescribeNode(store.info, response_->add_nodes());
     }
     done_();
   }
 
   node::Node& node_;
   Placement& placement_;
+  ReplacementGuard& guard_;
   const JoinRequest request_;
   JoinResponse* const response_;
   Done done_;
+  const std::vector<placement::StoreStatus> stores_;  // As of the start of the call.
   placement::StoreInfo info_;
+  std::vector<placement::Command> commands_;
 };
 
 template <class Response>
@@ -182,8 +269,9 @@ auto Answering(Response* response, Done done) {
 
 void RegisterMembershipCalls(node::Node& node, Methods* methods) {
   methods->Handle<JoinRequest, JoinResponse>(
-      "/rutile.Node/Join", [&node](const JoinRequest& request, JoinResponse* response, Done done) {
-        std::make_shared<JoinCall>(node, request, response, std::move(done))->Run();
+      "/rutile.Node/Join", [&node, guard = std::make_shared<ReplacementGuard>(node)](
+                               const JoinRequest& request, JoinResponse* response, Done done) {
+        std::make_shared<JoinCall>(node, *guard, request, response, std::move(done))->Run();
       });
   methods->Handle<StatusRequest, StatusResponse>(
       "/rutile.Node/Cluster",

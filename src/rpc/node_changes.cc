@@ -2,8 +2,11 @@
 
 #include <algorithm>
 #include <cstddef>
+#include <optional>
 #include <utility>
 #include <vector>
+
+#include "placement/replacement.h"
 
 namespace rutile::rpc {
 namespace {
@@ -16,9 +19,14 @@ using placement::StoreStatus;
 constexpr Duration kNotHeard = Seconds(20);
 
 const StoreStatus* FindStore(const std::vector<StoreStatus>& stores, const std::string& named) {
+  const StoreStatus* at_address = nullptr;
   for (const StoreStatus& store : stores) {
-    if (store.info.name == named || store.info.address == named) return &store;
+    if (store.info.name == named) return &store;
+    // A replaced store may share its address with its successor.
+    const bool is_better = at_address == nullptr || at_address->state == StoreState::kLeaving;
+    if (store.info.address == named && is_better) at_address = &store;
   }
+  if (at_address != nullptr) return at_address;
   const auto by_id = std::ranges::find_if(
       stores, [&](const StoreStatus& store) { return ToString(store.info.id) == named; });
   return by_id == stores.end() ? nullptr : &*by_id;
@@ -30,7 +38,8 @@ std::string WhyNot(const Placement& placement, const std::vector<StoreStatus>& s
   std::size_t others = 0;
   for (const StoreStatus& other : stores) {
     const bool answers = other.silent_for && *other.silent_for <= kNotHeard;
-    others += other.info.id != node.info.id && Serves(other.state) && answers;
+    const bool is_starting = other.state == StoreState::kFilling && !other.silent_for;
+    others += other.info.id != node.info.id && Serves(other.state) && (answers || is_starting);
   }
   if (state == StoreState::kDraining && others == 0) {
     return "no other node is there to lead: end the draining of another one first";
@@ -43,8 +52,10 @@ std::string WhyNot(const Placement& placement, const std::vector<StoreStatus>& s
   if (state != StoreState::kLeaving || others >= replicas) return {};
   return "regions have " + std::to_string(replicas) + " replicas, and only " +
          std::to_string(others) +
-         " other nodes are there to have them: let another node join first, or have fewer replicas "
-         "(`rutile node replicas`)";
+         " other nodes are there to have them: let another node join first (`rutile node replace " +
+         node.info.name + " NEW` waits for it), or have fewer replicas (`rutile node replicas`). " +
+         "If its disk is lost, start an empty node with `rutile serve --name " + node.info.name +
+         " --join ADDRESS`, which replaces it";
 }
 
 void Execute(Placement& placement, placement::Command command, UniqueFunction<void(Status)> done) {
@@ -59,6 +70,39 @@ void Execute(Placement& placement, placement::Command command, UniqueFunction<vo
       });
 }
 
+// Takes back a replacement: the old store stays, and its successor is decommissioned instead.
+void UndoReplacement(Placement& placement, const StoreStatus& old, const StoreStatus& successor,
+                     UniqueFunction<void(Status)> done) {
+  constexpr Duration kRecently = Seconds(3);
+  const auto is_running = [&](const StoreStatus& store) {
+    return store.silent_for && *store.silent_for <= kRecently;
+  };
+  if (is_running(successor) || !is_running(old)) {
+    return done(Status(Code::kFailedPrecondition,
+                       "store " + ToString(old.info.id) + " was replaced by store " +
+                           ToString(successor.info.id) +
+                           "; to take that back, stop the new node and start the old one first"));
+  }
+  Execute(placement, placement::SetStoreState{.store = old.info.id},
+          [&placement, id = successor.info.id, done = std::move(done)](const Status& set) mutable {
+            if (!set.ok()) return done(set);
+            Execute(placement, placement::SetStoreState{.store = id, .state = StoreState::kLeaving},
+                    std::move(done));
+          });
+}
+
+// Returns the store that has replaced `node`, or null.
+const StoreStatus* SuccessorOf(const Placement& placement, const std::vector<StoreStatus>& stores,
+                               const StoreStatus& node) {
+  const auto state = placement.View();
+  const auto recorded = state->stores.find(node.info.id);
+  if (recorded == state->stores.end()) return nullptr;
+  const std::optional<StoreId> id = placement::FindSuccessor(*state, recorded->second);
+  const auto found =
+      std::ranges::find_if(stores, [&](const StoreStatus& store) { return store.info.id == id; });
+  return found == stores.end() ? nullptr : &*found;
+}
+
 }  // namespace
 
 void SetNodeState(Placement& placement, const std::string& node, StoreState state,
@@ -69,6 +113,12 @@ void SetNodeState(Placement& placement, const std::string& node, StoreState stat
     std::string known;
     for (const StoreStatus& store : stores) known += (known.empty() ? "" : ", ") + store.info.name;
     return done(Status(Code::kNotFound, "there is no node " + node + "; there are " + known));
+  }
+  if (const StoreStatus* successor = SuccessorOf(placement, stores, *found)) {
+    if (state == StoreState::kServing) {
+      return UndoReplacement(placement, *found, *successor, std::move(done));
+    }
+    if (state != StoreState::kGone) return done({});  // It is already being decommissioned.
   }
   if (const std::string why = WhyNot(placement, stores, *found, state); !why.empty()) {
     return done(Status(Code::kFailedPrecondition, why));

@@ -63,6 +63,7 @@ class Features:
     def _secret(self, name):
         path = self._directory / name
         path.write_text(os.urandom(32).hex() + '\n')
+        path.chmod(0o600)
         return str(path)
 
     def _certificate(self, hosts):

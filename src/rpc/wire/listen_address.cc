@@ -3,10 +3,13 @@
 #include <arpa/inet.h>
 #include <netdb.h>
 #include <sys/socket.h>
+#include <sys/time.h>
 #include <unistd.h>
 
 #include <cerrno>
 #include <cstring>
+#include <memory>
+#include <string_view>
 #include <utility>
 
 #include "base/host_port.h"
@@ -39,7 +42,53 @@ int TryBind(const addrinfo& address) {
   return error;
 }
 
+using AddressList = std::unique_ptr<addrinfo, void (*)(addrinfo*)>;
+
+Result<AddressList> LookUpStreamAddresses(const std::string& host, const std::string& port) {
+  addrinfo hints = {};
+  hints.ai_socktype = SOCK_STREAM;
+  addrinfo* found = nullptr;
+  if (const int error = ::getaddrinfo(host.c_str(), port.c_str(), &hints, &found); error != 0) {
+    return Status(Code::kUnavailable, host + ": " + ::gai_strerror(error));
+  }
+  return AddressList(found, ::freeaddrinfo);
+}
+
 }  // namespace
+
+Result<ResolvedHost> ResolveHost(const std::string& address) {
+  RUTILE_ASSIGN_OR_RETURN(const HostAndPort parts, SplitAddress(address));
+  RUTILE_ASSIGN_OR_RETURN(const AddressList list, LookUpStreamAddresses(parts.host, "0"));
+  ResolvedHost host{.is_loopback = true};
+  for (const addrinfo* one = list.get(); one != nullptr; one = one->ai_next) {
+    char text[NI_MAXHOST] = {};
+    ::getnameinfo(one->ai_addr, one->ai_addrlen, text, sizeof(text), nullptr, 0, NI_NUMERICHOST);
+    const std::string_view ip = text;
+    const bool is_loopback = ip.starts_with("127.") || ip.starts_with("::ffff:127.") || ip == "::1";
+    if (host.ip.empty()) host.ip = ip;
+    host.is_loopback = host.is_loopback && is_loopback;
+    host.is_local = host.is_local || is_loopback || TryBind(*one) == 0;
+  }
+  return host;
+}
+
+bool AcceptsConnections(const std::string& address, Duration timeout) {
+  const Result<HostAndPort> parts = SplitAddress(address);
+  if (!parts.ok()) return false;
+  const Result<AddressList> list = LookUpStreamAddresses(parts.value().host, parts.value().port);
+  if (!list.ok()) return false;
+  const timeval limit{.tv_sec = ToMilliseconds(timeout) / 1000,
+                      .tv_usec = ToMilliseconds(timeout) % 1000 * 1000};
+  for (const addrinfo* one = list.value().get(); one != nullptr; one = one->ai_next) {
+    const int socket = ::socket(one->ai_family, one->ai_socktype | SOCK_CLOEXEC, one->ai_protocol);
+    if (socket < 0) continue;
+    ::setsockopt(socket, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof(limit));  // It limits connect().
+    const bool is_connected = ::connect(socket, one->ai_addr, one->ai_addrlen) == 0;
+    ::close(socket);
+    if (is_connected) return true;
+  }
+  return false;
+}
 
 Status CheckListenAddress(const std::string& address) { return SplitAddress(address).status(); }
 

@@ -3,6 +3,7 @@
 #include <string>
 
 #include "base/status.h"
+#include "base/time.h"
 
 namespace rutile::rpc {
 
@@ -26,6 +27,18 @@ Status CheckNameIsHere(const std::string& address);
 // The address of this machine from which it would reach `address`: a number, and for others the way
 // back. Sends nothing. kUnavailable: there is no way, or the name cannot be looked up.
 Result<std::string> LocalHostTowards(const std::string& address);
+
+// What the host of an address stands for on this machine.
+struct ResolvedHost {
+  std::string ip = {};       // The first of its IP addresses.
+  bool is_loopback = false;  // All of them are loopback addresses.
+  bool is_local = false;     // At least one of them belongs to this machine.
+};
+// Blocks while a name is looked up. Returns kUnavailable if it is unknown.
+Result<ResolvedHost> ResolveHost(const std::string& address);
+
+// Returns whether a TCP connection to `address` is established within `timeout`. Sends nothing.
+bool AcceptsConnections(const std::string& address, Duration timeout);
 
 // Why `address`, which could not be listened on, could not: asks the system once more.
 Status ExplainBindFailure(const std::string& address);
