@@ -22,8 +22,10 @@
 #include "cmd/commands.h"
 #include "cmd/free_port.h"
 #include "cmd/tidb.h"
+#include "env/posix/posix_files.h"
 #include "node/region_splitter.h"
 #include "proto/pdpb.pb.h"
+#include "rpc/wire/listen_address.h"
 
 namespace rutile::cmd {
 namespace {
@@ -62,8 +64,29 @@ std::string EndpointsOf(const std::vector<Node>& nodes) {
   return endpoints;
 }
 
-// The ports that the directory was used with before, or new ones, which are written down: members
-// know each other by address, so a restart has to come back with the same.
+// Keeps a second playground out of `dir` for as long as the result lives.
+Result<std::unique_ptr<DirectoryLock>> LockPlayground(const std::string& dir) {
+  Result<std::unique_ptr<DirectoryLock>> lock = posix::PosixFileSystem(dir).Lock("playground.lock");
+  if (lock.status().code() != Code::kAlreadyExists) return lock;
+  return lock.status().WithContext("another playground is running on this --dir");
+}
+
+// Otherwise the playground would take whatever listens there for one of its own nodes.
+Status CheckPortsAreFree(const std::vector<Node>& nodes) {
+  for (const Node& node : nodes) {
+    for (const int port : {node.port, node.status_port}) {
+      if (FreePort(port).ok()) continue;
+      const Status why = rpc::ExplainBindFailure("127.0.0.1:" + std::to_string(port));
+      return Status(Code::kFailedPrecondition,
+                    "node " + node.name + " " + std::string(why.message()) +
+                        "; stop what uses that port, or choose other ports with --base-port");
+    }
+  }
+  return {};
+}
+
+// Returns the nodes with their ports, and records these in the directory. A restart keeps the
+// ports, so that clients find the cluster again, unless --base-port gives others.
 Result<std::vector<Node>> ChoosePorts(const PlaygroundFlags& flags, const std::string& dir) {
   std::vector<Node> nodes;
   const std::string path = dir + "/" + kPortsFile;
@@ -71,25 +94,26 @@ Result<std::vector<Node>> ChoosePorts(const PlaygroundFlags& flags, const std::s
     Node node;
     while (in >> node.name >> node.port >> node.status_port) nodes.push_back(node);
     if (nodes.empty()) return Status(Code::kInvalidArgument, path + ": names no node");
-    return nodes;
+  } else {
+    for (int i = 0; i < flags.nodes; ++i) nodes.push_back({.name = "n" + std::to_string(i + 1)});
   }
   std::set<int> taken;
-  for (int i = 0; i < flags.nodes; ++i) {
-    Node node{.name = "n" + std::to_string(i + 1)};
+  std::string lines;
+  int next_port = flags.base_port;
+  for (Node& node : nodes) {
     if (flags.base_port != 0) {
-      node.port = flags.base_port + i;
-      node.status_port = flags.base_port + 100 + i;
-    } else {
+      node.port = next_port++;
+      node.status_port = node.port + 100;
+    } else if (node.port == 0) {
       RUTILE_ASSIGN_OR_RETURN(node.port, AnotherFreePort(&taken));
       RUTILE_ASSIGN_OR_RETURN(node.status_port, AnotherFreePort(&taken));
     }
-    nodes.push_back(node);
+    lines +=
+        node.name + " " + std::to_string(node.port) + " " + std::to_string(node.status_port) + "\n";
   }
-  std::ofstream out(path);
-  for (const Node& node : nodes) {
-    out << node.name << ' ' << node.port << ' ' << node.status_port << '\n';
-  }
-  if (!out.flush()) return Status(Code::kIoError, path + ": cannot be written");
+  RUTILE_RETURN_IF_ERROR(CheckPortsAreFree(nodes));
+  posix::PosixFileSystem files(dir);
+  RUTILE_RETURN_IF_ERROR(WriteFileAtomically(files, ".", kPortsFile, lines));
   return nodes;
 }
 
@@ -133,6 +157,33 @@ pid_t Spawn(const std::string& program, const std::vector<std::string>& argument
   }
   ::execvp(program.c_str(), argv.data());
   ::_exit(127);
+}
+
+// Returns an error with the last line of its log if a node has exited.
+Status CheckStillRunning(std::vector<Node>& nodes, const std::string& dir) {
+  for (Node& node : nodes) {
+    if (node.pid > 0 && ::waitpid(node.pid, nullptr, WNOHANG) != node.pid) continue;
+    node.pid = -1;
+    std::ifstream log(dir + "/" + node.name + ".log");
+    std::string last;
+    for (std::string line; std::getline(log, line);) last = line;
+    return Status(Code::kFailedPrecondition, "node " + node.name + " has exited: " + last);
+  }
+  return {};
+}
+
+// Returns once all nodes accept connections, or as soon as one has exited or a signal has come.
+Status WaitListening(std::vector<Node>& nodes, const std::string& dir, const sigset_t& signals) {
+  const timespec pause{.tv_sec = 0, .tv_nsec = 50'000'000};
+  for (const Node& node : nodes) {
+    while (!rpc::AcceptsConnections(node.address(), Seconds(1))) {
+      RUTILE_RETURN_IF_ERROR(CheckStillRunning(nodes, dir));
+      if (::sigtimedwait(&signals, nullptr, &pause) > 0) {
+        return Status(Code::kUnavailable, "interrupted");
+      }
+    }
+  }
+  return CheckStillRunning(nodes, dir);
 }
 
 // Ready when a write went through, placement has a leader, and all nodes answer.
@@ -286,7 +337,9 @@ int RunPlayground(const PlaygroundFlags& flags) {
   } else if (std::filesystem::create_directories(dir, error); error) {
     return Fail(Status(Code::kFailedPrecondition, "--dir " + dir + ": " + error.message()));
   }
-  Result<std::vector<Node>> chosen = ChoosePorts(flags, dir);
+  const Result<std::unique_ptr<DirectoryLock>> lock = LockPlayground(dir);
+  Result<std::vector<Node>> chosen = lock.ok() ? ChoosePorts(flags, dir) : lock.status();
+  if (!chosen.ok() && ephemeral) std::filesystem::remove_all(dir, error);
   if (!chosen.ok()) return Fail(chosen.status());
   std::vector<Node> nodes = std::move(chosen).value();
 
@@ -298,7 +351,8 @@ int RunPlayground(const PlaygroundFlags& flags) {
     node.pid = Spawn("/proc/self/exe", ServeArguments(node, nodes, flags, dir),
                      dir + "/" + node.name + ".log");
   }
-  Status ready = WaitReady(nodes, has_keyspaces);
+  Status ready = WaitListening(nodes, dir, signals);
+  if (ready.ok()) ready = WaitReady(nodes, has_keyspaces);
   std::vector<Node> above(1);  // TiDB, which needs the cluster until it has stopped.
   if (ready.ok() && !flags.tidb.empty()) {
     ready = StartTidb(flags.tidb, nodes, dir, signals, &above[0]);
