@@ -1,4 +1,4 @@
-"""Three real nodes and what can befall them: for the programs of this directory.
+"""Real nodes, three by default, and what can befall them: for the programs of this directory.
 
 Each node is a process in a network namespace of its own, with a disk of its own in memory. Needs root,
 for namespaces and mounts; where these are not allowed, Skip is raised.
@@ -26,6 +26,7 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 NAMES = ('n1', 'n2', 'n3')  # Of the stores 1, 2 and 3.
 PORT, STATUS_PORT = 20160, 20180
 DISK = '400m'
+REPLICAS = 3
 
 
 def sh(*words, check=True):
@@ -35,16 +36,17 @@ def sh(*words, check=True):
 class Net:
     """A bridge with a namespace for each node. Everything has this process's number in its name."""
 
-    def __init__(self):
+    def __init__(self, names):
+        self.names = names
         self.tag = f'rc{os.getpid() % 100000}'
         self.subnet = f'10.{64 + os.getpid() % 64}.{os.getpid() // 64 % 256}'
-        self.namespaces = {name: f'{self.tag}{name}' for name in NAMES}
+        self.namespaces = {name: f'{self.tag}{name}' for name in names}
 
     def address(self, name):
-        return f'{self.subnet}.{NAMES.index(name) + 1}'
+        return f'{self.subnet}.{self.names.index(name) + 1}'
 
     def endpoints(self):
-        return ','.join(f'{self.address(name)}:{PORT}' for name in NAMES)
+        return ','.join(f'{self.address(name)}:{PORT}' for name in self.names)
 
     def open(self):
         try:
@@ -72,7 +74,7 @@ class Net:
 
     def forget(self, name):
         """Drops a node's connections to the others, with what the kernel would send again when it can."""
-        others = ' or '.join(f'dst {self.address(other)}' for other in NAMES if other != name)
+        others = ' or '.join(f'dst {self.address(other)}' for other in self.names if other != name)
         sh('ip', 'netns', 'exec', self.namespaces[name], 'ss', '-K', others, check=False)
 
     def _route(self, verb, links):
@@ -114,7 +116,7 @@ class Node:
         self.halted = None  # The thread that is stopped.
 
     def start(self):
-        members = ','.join(f'{name}={self.net.address(name)}:{PORT}' for name in NAMES)
+        members = ','.join(f'{name}={self.net.address(name)}:{PORT}' for name in self.net.names)
         address = self.net.address(self.name)
         with open(self.log, 'ab') as log:
             self.process = subprocess.Popen(
@@ -168,17 +170,17 @@ class Node:
 
 
 class Cluster:
-    """The three nodes, and what they say of themselves."""
+    """The nodes, and what they say of themselves."""
 
     def __init__(self, arguments, net, scratch, flags=()):
         self.binary, self.client, self.net = str(arguments.binary), str(arguments.client), net
         os.environ['RUTILE_TEST_FEATURES'] = arguments.features
-        self.features = features.Features(features.selected(), scratch, map(net.address, NAMES))
+        self.features = features.Features(features.selected(), scratch, map(net.address, net.names))
         os.environ.update(self.features.environment)
         self.keyspace = features.keyspace_flags(self.features.names)
         self.nodes = {}
         try:
-            for name in NAMES:
+            for name in net.names:
                 self.nodes[name] = Node(name, net, scratch, self.binary, (*flags, *self.features.node_flags))
         except Skip:
             self.close()
@@ -212,7 +214,7 @@ class Cluster:
         end = time.monotonic() + seconds
         while time.monotonic() < end:
             states = self.watermarks()
-            if states and all(len(applied) == len(NAMES) and len(set(applied)) == 1 for applied in states.values()):
+            if states and all(len(applied) >= REPLICAS and len(set(applied)) == 1 for applied in states.values()):
                 return True
             time.sleep(0.2)
         return False
@@ -284,7 +286,7 @@ def parser_of(description):
     return parser
 
 
-def run_program(name, arguments, flags, play):
+def run_program(name, arguments, flags, play, names=NAMES):
     """The frame of a program: play(cluster) returns what was wrong, one text for each."""
     for program in (arguments.binary, arguments.client):
         if not os.access(program, os.X_OK):
@@ -293,7 +295,7 @@ def run_program(name, arguments, flags, play):
         print('SKIPPED: namespaces and mounts need root')
         sys.exit(77)
     print(f'seed {arguments.seed}', flush=True)
-    net = Net()
+    net = Net(names)
     scratch = pathlib.Path(tempfile.mkdtemp(prefix=f'rutile-{name}-'))
     try:
         net.open()
