@@ -97,6 +97,24 @@ class Access(TlsTest):
         self.assert_ok(run('get', 'k', *self.root, at=joined.address), 'v\n')
 
     @without('keyspaces', 'tls')  # It tests callers without any identity.
+    @without('tls')  # A certificate would identify the caller without any token.
+    def test_a_lost_secret_is_replaced_on_all_nodes_at_once(self):
+        nodes = self.serving_cluster(*self.guarded)
+        self.at = endpoints(nodes)
+        self.administer('put', 'k', 'v')
+        reader = self.user('reader', 'read')
+        old = self.file('old', pathlib.Path(self.secret).read_text())
+        for node in nodes:
+            node.kill()
+        self.file('secret', 'the-new-secret-of-this-cluster\n')
+        for node in nodes:
+            node.start()
+        for node in nodes:
+            node.await_listening()
+        self.assert_ok(run('get', 'k', *reader, at=self.at), 'v\n')
+        self.administer('access', 'show')
+        self.assert_denied('get', 'k', '--token-file', old)
+
     def test_a_cluster_that_serves_is_audited_and_then_closed(self):
         audit, port = pathlib.Path(self.path('audit')), free_port()
         node = self.serving('data', '--secret-file', self.secret, '--audit-log', str(audit),

@@ -18,6 +18,18 @@ class Tls(TlsTest):
         self.assert_error(self.refused('--join', plain.address, *ours), 1, 'no TLS', 'none if they have none')
         self.serving('data', '--join', encrypted.address, *ours, name='n2')
 
+    def test_tls_can_be_turned_on_node_by_node(self):
+        nodes = self.serving_cluster()
+        at = endpoints(nodes)
+        self.assert_ok(run('put', 'k', 'v', at=at))
+        tls = ['--tls-ca', self.authority('ours'), *self.certificate('node', 'ours')]
+        for node in nodes:
+            node.stop()
+            node.flags = (*node.flags, *tls)
+            node.start().await_listening()
+        wait_until('a healthy cluster', lambda: run('status', *tls, at=at).returncode == 0)
+        self.assert_ok(run('get', 'k', *tls, at=at), 'v\n')
+
     def test_a_cluster_of_which_all_connections_are_encrypted(self):
         ca = ['--tls-ca', self.authority('ours')]
         self.authority('others')
