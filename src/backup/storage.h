@@ -28,15 +28,4 @@ class Storage {
 // `path` is made when something is put there.
 std::unique_ptr<Storage> NewFolderStorage(const std::string& path);
 
-struct S3Options {
-  std::string endpoint = {};  // "https://host:port"; empty: Amazon's for the region.
-  std::string region = "us-east-1";
-  std::string access_key = {};
-  std::string secret_key = {};
-  std::string session_token = {};
-  std::string ca = {};  // A file in PEM; empty: whom this machine trusts.
-};
-// `location`: "s3://bucket" or "s3://bucket/prefix". The bucket exists.
-Result<std::unique_ptr<Storage>> NewS3Storage(const std::string& location, S3Options options);
-
 }  // namespace rutile::backup

@@ -1,8 +1,8 @@
 // `rutile backup`: docs/operations/backup.md.
 
 #include <CLI/CLI.hpp>
-#include <cstdlib>
 #include <filesystem>
+#include <map>
 #include <memory>
 #include <thread>
 
@@ -10,6 +10,7 @@
 #include "backup/create.h"
 #include "backup/ranges.h"
 #include "backup/restore.h"
+#include "backup/s3/storage.h"
 #include "backup/upkeep.h"
 #include "cmd/backup_text.h"
 #include "cmd/client_session.h"
@@ -23,7 +24,7 @@ namespace {
 struct BackupFlags {
   ClientFlags client = {.timeout_ms = 60'000};
   std::string location = {};
-  backup::S3Options s3 = {};
+  backup::s3::Options s3 = {};
   std::size_t jobs = 0;
   double mib_a_second = 0;
   std::string keys = "all";
@@ -60,18 +61,7 @@ struct BackupJob {
 };
 
 Result<std::unique_ptr<backup::Storage>> OpenStorage(const BackupFlags& flags) {
-  if (flags.location.starts_with("s3://")) {
-    const auto variable = [](const char* name) {
-      const char* const value = std::getenv(name);
-      return std::string(value == nullptr ? "" : value);
-    };
-    backup::S3Options options = flags.s3;
-    options.access_key = variable("AWS_ACCESS_KEY_ID");
-    options.secret_key = variable("AWS_SECRET_ACCESS_KEY");
-    options.session_token = variable("AWS_SESSION_TOKEN");
-    options.ca = variable("AWS_CA_BUNDLE");
-    return backup::NewS3Storage(flags.location, std::move(options));
-  }
+  if (flags.location.starts_with("s3://")) return backup::s3::OpenBucket(flags.location, flags.s3);
   if (flags.location.find("://") != std::string::npos) {
     return Status(Code::kInvalidArgument,
                   flags.location + ": want a folder, or s3://BUCKET/PREFIX");
@@ -201,6 +191,26 @@ Status RunBackupCommand(const BackupFlags& flags, Status (*action)(BackupJob&)) 
   return action(job);
 }
 
+void AddS3Options(CLI::App& command, backup::s3::Options& options) {
+  using backup::s3::Role;
+  static const std::map<std::string, Role> roles = {{"web-identity", Role::kWebIdentity},
+                                                    {"container", Role::kContainer},
+                                                    {"instance", Role::kInstance}};
+  command.add_option("--s3-endpoint", options.endpoint,
+                     "URL of the S3 server (default: AWS_ENDPOINT_URL_S3, AWS_ENDPOINT_URL, the "
+                     "profile's, or Amazon's)");
+  command.add_option("--s3-region", options.region,
+                     "Region of the bucket (default: AWS_REGION, AWS_DEFAULT_REGION, the "
+                     "profile's, or us-east-1)");
+  command.add_option("--s3-profile", options.profile,
+                     "Profile in the AWS config and credentials files (default: AWS_PROFILE)");
+  command
+      .add_option_function<std::string>(
+          "--s3-role", [&options](const std::string& name) { options.role = roles.at(name); },
+          "Get temporary credentials for this kind of role (default: use no role)")
+      ->check(CLI::IsMember(roles));
+}
+
 void AddPace(CLI::App& command, BackupFlags& flags) {
   command.add_option("--jobs", flags.jobs, "Ranges at a time (default: two for each node)")
       ->check(CLI::Range(1, 256));
@@ -250,11 +260,7 @@ void AddBackup(CLI::App& app, int* exit_code) {
     command
         ->add_option("LOCATION", flags->location, "A folder on this machine, or s3://BUCKET/PREFIX")
         ->required();
-    command->add_option("--s3-endpoint", flags->s3.endpoint, "URL of another server than Amazon's")
-        ->envname("AWS_ENDPOINT_URL");
-    command->add_option("--s3-region", flags->s3.region, "Of the bucket")
-        ->envname("AWS_REGION")
-        ->capture_default_str();
+    AddS3Options(*command, flags->s3);
     command->callback([flags, action, exit_code] {
       if (const Status status = RunBackupCommand(*flags, action); !status.ok())
         *exit_code = Fail(status);

@@ -7,12 +7,13 @@ import shutil
 import socket
 import subprocess
 import threading
-import unittest.mock
+import unittest
 
 import harness
 import wire
 from features import without
 from harness import ClusterTest, endpoints, free_port, run, wait_until
+from s3_mock import isolate_from_aws
 
 RCLONE = shutil.which('rclone', path=str(pathlib.Path(__file__).resolve().parents[2] / 'build/s3/bin'))
 SMALL_FILES = ('--file-bytes', '20000')
@@ -288,10 +289,8 @@ class Bucket(BackupTest):
             with socket.socket() as probe:
                 return probe.connect_ex(('127.0.0.1', port)) == 0
         wait_until('the server for S3', listens)
-        variables = unittest.mock.patch.dict(os.environ, AWS_ENDPOINT_URL=f'http://127.0.0.1:{port}', no_proxy='*',
-                                             AWS_ACCESS_KEY_ID='user', AWS_SECRET_ACCESS_KEY='password')
-        variables.start()
-        self.addCleanup(variables.stop)
+        isolate_from_aws(self, f'http://127.0.0.1:{port}')
+        os.environ.update(AWS_ACCESS_KEY_ID='user', AWS_SECRET_ACCESS_KEY='password')
         self.folder = 's3://bucket/our-cluster/2026'
 
     @without('tiny-regions')  # It counts the backup's files.
