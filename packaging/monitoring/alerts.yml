@@ -112,3 +112,31 @@ groups:
         annotations:
           summary: "The certificate of {{ $labels.instance }} expires within two weeks"
           runbook: docs/operations/alerts.md#rutilecertificateexpires
+      - alert: RutileBackupMissing
+        expr: absent(rutile_backup_last_success_timestamp_seconds) and on () count(rutile_placement_is_leader)
+        for: 2h
+        labels: {severity: warning}
+        annotations:
+          summary: "The cluster has no record of a successful backup"
+          runbook: docs/operations/alerts.md#rutilebackupmissing
+      - alert: RutileBackupOld
+        expr: time() - max(rutile_backup_last_success_timestamp_seconds) > 26 * 3600
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The last successful backup is {{ $value | humanizeDuration }} old"
+          runbook: docs/operations/alerts.md#rutilebackupold
+      - alert: RutileLogBackupLags
+        expr: time() - max by (location) (rutile_log_backup_checkpoint_timestamp_seconds) > 10 * 60
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The log backup to {{ $labels.location }} is {{ $value | humanizeDuration }} behind"
+          runbook: docs/operations/alerts.md#rutilelogbackuplags
+      - alert: RutileLogBackupStalled
+        expr: time() - max by (location) (rutile_log_backup_checkpoint_timestamp_seconds) > 3 * 3600
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "The log backup to {{ $labels.location }} is {{ $value | humanizeDuration }} behind and may get a gap"
+          runbook: docs/operations/alerts.md#rutilelogbackupstalled

@@ -7,6 +7,7 @@ find_library(ZSTD zstd REQUIRED)
 rutile_library(backup
   SOURCES archive.cc cluster.cc create.cc cut.cc folder_storage.cc layers.cc ranges.cc repository.cc restore.cc
           rules.cc target.cc upkeep.cc work.cc
+          progress_records.cc
           s3/client.cc s3/config.cc s3/credential_chain.cc s3/credentials.cc s3/errors.cc s3/http.cc s3/profiles.cc
           s3/providers.cc s3/signing.cc s3/storage.cc s3/system.cc s3/xml.cc
   DEPS base codec env crypto pairs client client_grpc proto

@@ -35,6 +35,9 @@ class Archive {
   Result<BackupManifest> AddSegment();
   // The cluster need not keep anything for it any more.
   Status End();
+  // Makes the cluster keep the commits for the next segment for another `Options::keep`. It does
+  // not use the storage. Requires a successful Begin().
+  Status RenewBarrier() { return cluster_.KeepVersions(Service(), since_, options_.keep); }
 
  private:
   using Marks = std::map<std::string, std::string>;  // By the range that was asked for.

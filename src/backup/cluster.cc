@@ -1,5 +1,6 @@
 #include "backup/cluster.h"
 
+#include <algorithm>
 #include <future>
 #include <thread>
 
@@ -13,6 +14,7 @@ namespace {
 
 constexpr char kCutCall[] = "/rutile.Backup/Cut";
 constexpr char kExportCall[] = "/rutile.Backup/Export";
+constexpr Duration kPingTimeout = Seconds(10);
 
 template <class Response>
 void CallNode(client::Channel& channel, const char* method, const std::string& request,
@@ -52,13 +54,44 @@ Result<std::unique_ptr<Cluster>> Cluster::Open(const client::ClientOptions& opti
   RUTILE_RETURN_IF_ERROR(first.status());
   cluster->id_ = first.value().cluster_id();
   cluster->options_.api = static_cast<codec::ApiVersion>(first.value().api_version());
-  cluster->core_ =
-      std::make_shared<client::TxnCore>(cluster->options_, cluster->client_->connect(),
-                                        cluster->clock_, cluster->random_, cluster->executor_);
+  cluster->OpenCore();
   return cluster;
 }
 
-Cluster::~Cluster() {
+Cluster::~Cluster() { CloseCore(); }
+
+Status Cluster::Reconnect(const client::ClientOptions& options) {
+  RUTILE_ASSIGN_OR_RETURN(std::unique_ptr<client::Client> client, client::Client::Open(options));
+  RUTILE_RETURN_IF_ERROR(PingThrough(*client));
+  // The old channels run on the old client's threads, so they are closed first.
+  CloseCore();
+  connections_.emplace(client->connect());
+  client_ = std::move(client);
+  OpenCore();
+  return {};
+}
+
+Status Cluster::PingThrough(client::Client& client) const {
+  const client::PlacementCall call{
+      .method = kCutCall,
+      .request = [](std::uint64_t) { return CutRequest().SerializeAsString(); },
+      .timeout = std::min(options_.timeout, kPingTimeout)};
+  RUTILE_ASSIGN_OR_RETURN(const std::string bytes,
+                          client::Await(client, &client::Client::CallPlacement, call));
+  CutResponse response;
+  if (response.ParseFromString(bytes) && response.cluster_id() == id_) return {};
+  return Status(Code::kFailedPrecondition,
+                "the endpoints now belong to cluster " + std::to_string(response.cluster_id()) +
+                    ", not to cluster " + std::to_string(id_) +
+                    "; if the cluster was rebuilt, restart the command with a new location");
+}
+
+void Cluster::OpenCore() {
+  core_ =
+      std::make_shared<client::TxnCore>(options_, client_->connect(), clock_, random_, executor_);
+}
+
+void Cluster::CloseCore() {
   if (core_ == nullptr) return;
   client::Await<bool>([this](const auto& done) {
     core_->SetOnEnd([done] { done(true); });
@@ -144,7 +177,7 @@ std::vector<Result<CutResponse>> Cluster::Cut(const std::vector<std::string>& ad
     const auto answer = std::make_shared<std::promise<Result<CutResponse>>>();
     coming.push_back(answer->get_future());
     CallNode<CutResponse>(
-        connections_.To(address), kCutCall, request.SerializeAsString(), timeout,
+        connections_->To(address), kCutCall, request.SerializeAsString(), timeout,
         [answer](Result<CutResponse> reply) { answer->set_value(std::move(reply)); });
   }
   std::vector<Result<CutResponse>> answers;
@@ -156,7 +189,7 @@ std::vector<Result<CutResponse>> Cluster::Cut(const std::vector<std::string>& ad
 Result<ExportResponse> Cluster::ExportRaw(const std::string& address,
                                           const ExportRequest& request) {
   return client::Await<Result<ExportResponse>>([&](const auto& done) {
-    CallNode<ExportResponse>(connections_.To(address), kExportCall, request.SerializeAsString(),
+    CallNode<ExportResponse>(connections_->To(address), kExportCall, request.SerializeAsString(),
                              options_.timeout, done);
   });
 }

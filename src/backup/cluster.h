@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -24,6 +25,12 @@ class Cluster {
   ~Cluster();
   Cluster(const Cluster&) = delete;
   Cluster& operator=(const Cluster&) = delete;
+
+  // Checks, within a few seconds, that placement answers and that it is still the same cluster.
+  Status Ping() { return PingThrough(*client_); }
+  // Replaces all connections, to use other certificates or another token. Keeps the old ones if
+  // the cluster does not answer on the new ones. No other call may run meanwhile.
+  Status Reconnect(const client::ClientOptions& options);
 
   std::uint64_t id() const { return id_; }
   codec::ApiVersion api() const { return options_.api; }
@@ -64,14 +71,17 @@ class Cluster {
   Cluster(std::unique_ptr<client::Client> client, const client::ClientOptions& options);
   // Whether they are gone or of no concern any more.
   Result<bool> Resolve(const kvrpcpb::LockInfo& lock, ExportRequest* request);
+  Status PingThrough(client::Client& client) const;
+  void OpenCore();
+  void CloseCore();
 
-  const std::unique_ptr<client::Client> client_;
+  std::unique_ptr<client::Client> client_;
   client::TxnClientOptions options_;  // Constant once it is open, as the next.
   std::uint64_t id_ = 0;
   const posix::BootClock clock_;
   SeededRandom random_{posix::RandomSeed()};
   posix::ThreadExecutor executor_{"backup"};
-  client::Connections connections_;
+  std::optional<client::Connections> connections_;  // Replaced together with `client_`.
   std::shared_ptr<client::TxnCore> core_;
 };
 

@@ -4,14 +4,15 @@
 #include <filesystem>
 #include <map>
 #include <memory>
-#include <thread>
 
 #include "backup/archive.h"
 #include "backup/create.h"
+#include "backup/progress_records.h"
 #include "backup/ranges.h"
 #include "backup/restore.h"
 #include "backup/s3/storage.h"
 #include "backup/upkeep.h"
+#include "cmd/archive_loop.h"
 #include "cmd/backup_text.h"
 #include "cmd/client_session.h"
 #include "cmd/commands.h"
@@ -100,30 +101,39 @@ Status CreateBackup(BackupJob& job) {
                           backup::Create(*job.cluster, job.repository, options));
   job.Say("backup " + std::to_string(made.timestamp()) + " of " + backup::TimeOf(made.timestamp()) +
           ": " + SizeOf(made));
+  const Status recorded =
+      backup::RecordBackup(*job.cluster, job.repository.storage().location(), made.timestamp());
+  if (!recorded.ok()) {
+    job.progress.Note("warning: the cluster's metrics will not show this backup: " +
+                      std::string(recorded.message()));
+  }
   return {};
 }
 
 Status RunArchive(BackupJob& job) {
+  ClientFiles files(job.flags.client);
   RUTILE_RETURN_IF_ERROR(job.Connect());
   job.work.on_progress = [](const backup::Progress&) {};
   backup::Archive archive(*job.cluster, job.repository,
                           {.span_bytes = job.flags.create.span_bytes, .work = job.work});
-  if (job.flags.end) return archive.End();
-  RUTILE_RETURN_IF_ERROR(archive.Begin().status());
-  while (true) {
-    const Result<BackupManifest> segment = archive.AddSegment();
-    if (segment.ok()) {
-      job.Say("archived up to " + backup::TimeOf(segment.value().timestamp()) + ": " +
-              SizeOf(segment.value()));
-      RUTILE_RETURN_IF_ERROR(FlushOutput());
-    }
-    // A gap is for a person to see. Nodes and buckets that are away come back.
-    const Code code = segment.status().code();
-    const bool may_pass = code == Code::kUnavailable || code == Code::kDeadlineExceeded;
-    if (job.flags.once || (!segment.ok() && !may_pass)) return segment.status();
-    if (!segment.ok()) job.progress.Note("warning: " + std::string(segment.status().message()));
-    std::this_thread::sleep_for(Seconds(job.flags.every_seconds));
+  if (job.flags.end) {
+    RUTILE_ASSIGN_OR_RETURN(
+        const bool had_checkpoint,
+        backup::RemoveLogCheckpoint(*job.cluster, job.repository.storage().location()));
+    // The GC barrier of a log backup that stopped long ago has expired by itself.
+    Status ended = archive.End();
+    return had_checkpoint && ended.code() == Code::kNotFound ? Status() : std::move(ended);
   }
+  const auto print = [&job](const BackupManifest& segment) {
+    job.Say("archived up to " + backup::TimeOf(segment.timestamp()) + ": " + SizeOf(segment));
+    return FlushOutput();
+  };
+  return ArchiveLoop(archive, *job.cluster, job.repository, files,
+                     {.every = Seconds(job.flags.every_seconds),
+                      .once = job.flags.once,
+                      .on_segment = print,
+                      .on_note = job.work.on_note})
+      .Run();
 }
 
 Status RestoreBackup(BackupJob& job) {

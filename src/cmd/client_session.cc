@@ -49,6 +49,7 @@ void ClientFlags::AddTo(CLI::App& command) {
     if (!tokens.ok())
       throw CLI::ValidationError("--token-file", std::string(tokens.status().message()));
     if (!tokens.value().empty()) token = tokens.value().front();
+    token_file = path;
   };
   command
       .add_option_function<std::string>("--token-file", read_token,

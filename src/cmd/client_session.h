@@ -23,6 +23,7 @@ struct ClientFlags {
   std::int64_t timeout_ms = 10'000;
   client::TlsFiles tls = {};  // Env RUTILE_TLS_CA, RUTILE_TLS_CERT, RUTILE_TLS_KEY.
   std::string token = {};     // From the file of env RUTILE_TOKEN_FILE.
+  std::string token_file = {};
   std::string keyspace = {};  // Its name; empty: the cluster is one of API version V1.
 
   void AddTo(CLI::App& command);

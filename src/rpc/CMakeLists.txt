@@ -57,6 +57,7 @@ rutile_library(rpc
           pd_keyspace_routes.cc pd_node_routes.cc pd_region_routes.cc pd_requests.cc pd_resolved_ts_routes.cc
           pd_rule_routes.cc element_count.cc
           replacement_guard.cc
+          backup_metrics.cc
   DEPS base codec env crypto pairs raft wal engine store kv placement client access node proto rpc_http rpc_seam rpc_services
        rpc_wire
   LIBS Nghttp2::nghttp2 nlohmann_json::nlohmann_json)

@@ -9,6 +9,8 @@
 #include <string_view>
 #include <utility>
 
+#include "rpc/backup_metrics.h"
+
 namespace rutile::rpc {
 namespace {
 
@@ -213,7 +215,8 @@ std::string RenderNodeMetrics(node::Node& node) {
     numbers.Gauge("rutile_engine", "Numbers of the key-value engine, by name.",
                   static_cast<double>(value), {{"name", name}});
   }
-  return numbers.Render() + node.store().log_metrics().Render();
+  return numbers.Render() + node.store().log_metrics().Render() +
+         RenderBackupMetrics(node.placement().View()->values);
 }
 
 }  // namespace rutile::rpc

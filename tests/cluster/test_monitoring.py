@@ -37,6 +37,12 @@ TROUBLE = {
     'RutileReplicaImpaired': {'rutile_impaired_replicas': '1x150'},
     'RutileGarbageStays': {'rutile_gc_rounds_total{outcome="failed"}': '0+0.1x150'},
     'RutileCertificateExpires': {'rutile_certificate_expiry_timestamp_seconds': '100000x150'},
+    # promtool's clock starts at zero, so the past is negative.
+    'RutileBackupMissing': {'rutile_placement_is_leader': '1x150'},
+    'RutileBackupOld': {'rutile_backup_last_success_timestamp_seconds': '-90000x150'},
+    'RutileLogBackupLags': {'rutile_log_backup_checkpoint_timestamp_seconds{location="a"}': '7200x150',
+                            'rutile_log_backup_checkpoint_timestamp_seconds{location="b"}': '0+60x150'},
+    'RutileLogBackupStalled': {'rutile_log_backup_checkpoint_timestamp_seconds': '-3600x150'},
 }
 
 
@@ -64,6 +70,9 @@ class Monitoring(ClusterTest):
         for node in nodes:
             node.await_listening()
         self.assert_ok(run('put', 'k', 'v', at=endpoints(nodes)))
+        self.assert_ok(run('backup', 'create', self.path('backups'), at=endpoints(nodes)))
+        self.assert_ok(run('backup', 'archive', self.path('backups'), '--once', at=endpoints(nodes)))
+        wait_until('the backup metrics', lambda: 'rutile_log_backup_checkpoint' in fetch(ports[0], '/metrics'))
         return nodes, ports
 
     def need(self, program):
@@ -73,7 +82,7 @@ class Monitoring(ClusterTest):
     def test_all_that_is_asked_for_is_reported(self):
         _, ports = self.start_cluster()
         series = [line for line in fetch(ports[0], '/metrics').splitlines() if not line.startswith('#')]
-        self.assertEqual(len(PANELS), 30)
+        self.assertEqual(len(PANELS), 32)
         for query in QUERIES + [query for _, query in ALERTS]:
             asked = re.findall(r'\b((?:rutile|tikv|process)_\w+)(\{.*?\})?', query)
             self.assertTrue(asked or 'up{' in query, query)

@@ -1,0 +1,15 @@
+#pragma once
+
+#include <string_view>
+
+// The values in placement's key-value store with which backup commands record their progress, and
+// from which nodes export metrics. A key is one of these prefixes followed by the location. Its
+// value is a time, in decimal seconds since the Unix epoch.
+namespace rutile::codec {
+
+// The time of the snapshot in the newest complete backup.
+inline constexpr std::string_view kLastBackupPrefix = "/rutile/backup/last_success/";
+// The time up to which the log backup has all commits.
+inline constexpr std::string_view kLogCheckpointPrefix = "/rutile/backup/log_checkpoint/";
+
+}  // namespace rutile::codec
