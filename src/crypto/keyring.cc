@@ -1,13 +1,12 @@
 #include "crypto/keyring.h"
 
-#include <openssl/evp.h>
-
 #include <algorithm>
 #include <utility>
 
 #include "base/trim.h"
 #include "codec/crc32c.h"
 #include "codec/integers.h"
+#include "crypto/aes_gcm.h"
 #include "crypto/digest.h"
 
 namespace rutile::crypto {
@@ -15,27 +14,7 @@ namespace {
 
 constexpr std::string_view kKeysMagic = "rutile-keys 1\n";
 constexpr std::string_view kFileMagic = "RutileE1";
-constexpr std::size_t kKeyBytes = 32, kSaltBytes = 32, kNonceBytes = 12, kTagBytes = 16;
-
-using GcmContext = std::unique_ptr<EVP_CIPHER_CTX, void (*)(EVP_CIPHER_CTX*)>;
-
-// AES-256-GCM in place. Encrypting fills `tag`; decrypting is false unless that fits.
-bool RunGcm(std::string_view key, std::string_view nonce, bool encrypts, std::string* bytes,
-            std::string* tag) {
-  const GcmContext owner(::EVP_CIPHER_CTX_new(), ::EVP_CIPHER_CTX_free);
-  EVP_CIPHER_CTX* const context = owner.get();
-  unsigned char* const data = Writable(bytes->data());
-  const auto exchange_tag = [&](int how) {
-    return ::EVP_CIPHER_CTX_ctrl(context, how, kTagBytes, tag->data()) == 1;
-  };
-  int size = 0;
-  return ::EVP_CipherInit_ex2(context, ::EVP_aes_256_gcm(), Unsigned(key), Unsigned(nonce),
-                              encrypts ? 1 : 0, nullptr) == 1 &&
-         ::EVP_CipherUpdate(context, data, &size, data, static_cast<int>(bytes->size())) == 1 &&
-         (encrypts || exchange_tag(EVP_CTRL_GCM_SET_TAG)) &&
-         ::EVP_CipherFinal_ex(context, data, &size) == 1 &&
-         (!encrypts || exchange_tag(EVP_CTRL_GCM_GET_TAG));
-}
+constexpr std::size_t kKeyBytes = 32, kSaltBytes = 32;
 
 Status SaveKeys(FileSystem& files, const std::string& master,
                 const std::vector<std::string>& keys) {
