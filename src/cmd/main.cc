@@ -1,3 +1,5 @@
+#include <sys/stat.h>
+
 #include <CLI/CLI.hpp>
 #include <algorithm>
 #include <cstdio>
@@ -39,6 +41,9 @@ void ReadVariablesOnlyIfChosen(CLI::App& command) {
 // The one program: `rutile <command>`. Exit codes: docs/operations/running.md.
 int main(int argc, char** argv) {
   rutile::cmd::ReserveStandardStreams();
+  // Data directories, backups, audit logs and debug bundles hold users' data. The umask also covers
+  // the files that RocksDB and child processes create.
+  ::umask(S_IRWXG | S_IRWXO);
   CLI::App app("Rutile: a distributed, transactional, ordered key-value store");
   app.set_version_flag("--version", std::string("rutile ") + rutile::cmd::kVersion);
   app.require_subcommand(1);
