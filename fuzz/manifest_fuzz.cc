@@ -12,9 +12,9 @@
 #include <vector>
 
 #include "backup/layers.h"
+#include "backup/prune.h"
 #include "backup/ranges.h"
 #include "backup/repository.h"
-#include "backup/upkeep.h"
 #include "base/check.h"
 #include "crypto/digest.h"
 #include "fuzz/input.h"
@@ -77,14 +77,16 @@ void StoreBackup(std::string_view input, backup::Repository& repository) {
   }
   const std::string file = "sha256 " + crypto::Sha256(json) + "\n" + json;
   RUTILE_CHECK(repository.storage().Put("backups/00000000000000000001", file).ok());
+  // Under this name, a manifest is accepted whatever its timestamps are.
+  RUTILE_CHECK(repository.storage().Put("unfinished/manifest", file).ok());
 }
 
 void TryBackup(std::string_view input) {
   backup::Repository repository(std::make_unique<MemoryStorage>());
   StoreBackup(input, repository);
-  const Result<BackupManifest> loaded = repository.LoadBackup(1);
-  if (!loaded.ok()) return;
-  const BackupManifest& manifest = loaded.value();
+  const auto loaded = repository.LoadUnfinished();
+  if (!loaded.ok() || !loaded.value()) return;
+  const BackupManifest& manifest = *loaded.value();
   backup::TimeOf(manifest.timestamp());
   for (const BackupRange& range : manifest.scope()) backup::Gaps(range, manifest.spans());
   backup::Overlay(manifest.spans(), manifest.earlier());
@@ -94,7 +96,8 @@ void TryBackup(std::string_view input) {
     RUTILE_CHECK(pairs.ok() ? pairs.value().pairs.size() == span.pairs()
                             : pairs.status().code() == Code::kCorruption);
   }
-  RUTILE_CHECK(backup::Prune(repository, 1).ok());
+  const Status pruned = backup::Prune(repository, {.keep = 1}).status();
+  RUTILE_CHECK(pruned.ok() || pruned.code() == Code::kCorruption);
 }
 
 }  // namespace

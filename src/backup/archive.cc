@@ -1,9 +1,13 @@
 #include "backup/archive.h"
 
+#include <algorithm>
 #include <utility>
 
+#include "backup/catalog.h"
 #include "backup/create.h"
+#include "backup/file_check.h"
 #include "backup/layers.h"
+#include "backup/location_lock.h"
 #include "backup/ranges.h"
 #include "crypto/digest.h"
 
@@ -19,21 +23,19 @@ Result<std::uint64_t> Archive::Begin() {
                               ? KeyRange()
                               : KeyRange{codec::ModeBegin(kMode), codec::ModeEnd(kMode)});
   marks_.clear();
-  RUTILE_ASSIGN_OR_RETURN(const std::vector<Segment> segments, repository_.Segments());
-  RUTILE_ASSIGN_OR_RETURN(const std::vector<std::uint64_t> backups, repository_.Backups());
+  RUTILE_ASSIGN_OR_RETURN(const Catalog catalog, Catalog::Load(repository_));
+  RUTILE_RETURN_IF_ERROR(CheckOwner(repository_, catalog, cluster_.id()));
   std::vector<std::uint64_t> places;
-  if (!segments.empty()) {
-    RUTILE_ASSIGN_OR_RETURN(const BackupManifest last, repository_.LoadSegment(segments.back()));
-    RUTILE_RETURN_IF_ERROR(CheckIsOf(cluster_, repository_, last));
-    places.push_back(last.timestamp());
-  }
-  if (!backups.empty()) {
-    RUTILE_ASSIGN_OR_RETURN(const BackupManifest last, repository_.LoadBackup(backups.back()));
-    RUTILE_RETURN_IF_ERROR(CheckIsOf(cluster_, repository_, last));
-    places.push_back(last.timestamp());
+  if (!catalog.segments.empty()) places.push_back(catalog.segments.back().until);
+  RUTILE_ASSIGN_OR_RETURN(std::optional<BackupManifest> last,
+                          LoadNewestReadableBackup(repository_, catalog));
+  if (!last) {  // The first backup may be running.
+    RUTILE_ASSIGN_OR_RETURN(last, repository_.LoadUnfinished());
+  } else if (!last->scope().empty() && !last->scope().rbegin()->is_raw()) {
     // No backup there could use the commits of other keys.
-    if (!last.scope().empty() && !last.scope().rbegin()->is_raw()) scope_ = *last.scope().rbegin();
+    scope_ = *last->scope().rbegin();
   }
+  if (last) places.push_back(last->timestamp());
   RUTILE_ASSIGN_OR_RETURN(const std::uint64_t now, cluster_.Now());
   places.push_back(now);
   for (const std::uint64_t place : places) {
@@ -44,30 +46,67 @@ Result<std::uint64_t> Archive::Begin() {
     options_.work.on_note("the cluster no longer has the commits since " + TimeOf(place));
   }
   if (since_ == now) options_.work.on_note("the archive is of use from the next backup on");
+  const bool continues = !catalog.segments.empty() && since_ == catalog.segments.back().until;
+  previous_end_ = continues ? std::nullopt : std::optional(catalog.LogEnd());
   return since_;
 }
 
-Status Archive::End() { return cluster_.KeepVersions(Service(), 0, Duration()); }
+Status Archive::End() {
+  RUTILE_ASSIGN_OR_RETURN(const std::vector<std::string> services, cluster_.KeepingServices());
+  if (std::ranges::find(services, Service()) != services.end()) {
+    return cluster_.KeepVersions(Service(), 0, Duration());
+  }
+  const bool has_other = std::ranges::any_of(
+      services, [](const std::string& service) { return service.starts_with("archive-"); });
+  return Status(Code::kNotFound,
+                "the cluster keeps no commits for a log backup to " +
+                    repository_.storage().location() +
+                    (has_other ? ", but it does for another location; spell the location as the "
+                                 "log backup was started with it"
+                               : "; it has already ended, or never ran"));
+}
 
 Result<BackupManifest> Archive::AddSegment() {
   RUTILE_RETURN_IF_ERROR(cluster_.KeepVersions(Service(), since_, options_.keep));
+  RUTILE_ASSIGN_OR_RETURN(
+      const std::unique_ptr<LocationLock> lock,
+      LocationLock::Acquire(repository_.storage(), LocationLock::Purpose::kLogBackup, {}));
   RUTILE_ASSIGN_OR_RETURN(const std::uint64_t now, cluster_.Now());
   RUTILE_ASSIGN_OR_RETURN(BackupManifest segment, NewManifest(cluster_, {scope_}));
   segment.set_since(since_);
   segment.set_timestamp(now);
+  if (previous_end_) segment.set_previous_end(*previous_end_);
   RUTILE_ASSIGN_OR_RETURN(std::vector<std::string> keys, cluster_.Borders());
   for (std::string& key : keys) key = cluster_.KeyAt(false, key);
   const std::vector<BackupRange> parts = CutAt(scope_, keys);
   Marks marks;
   Work work(options_.work, 0);
-  RUTILE_RETURN_IF_ERROR(work.Run(
-      parts.size(), [&](std::size_t i) { return CopyCommits(parts[i], work, &segment, &marks); }));
+  Status status = work.Run(
+      parts.size(), [&](std::size_t i) { return CopyCommits(parts[i], work, &segment, &marks); });
   Sort(segment.mutable_spans());
-  RUTILE_RETURN_IF_ERROR(repository_.Save(segment));
+  if (status.ok()) status = lock->Check();
+  if (status.ok()) status = repository_.Save(segment);
+  if (!status.ok()) {
+    Discard(segment);
+    return status;
+  }
   since_ = now;
+  previous_end_.reset();
   marks_ = std::move(marks);
+  RUTILE_RETURN_IF_ERROR(repository_.SaveCheckpoint(now));
   RUTILE_RETURN_IF_ERROR(cluster_.KeepVersions(Service(), since_, options_.keep));
   return segment;
+}
+
+void Archive::Discard(const BackupManifest& segment) {
+  // A put that has reported a failure may still have stored the manifest.
+  const Segment name{.since = segment.since(), .until = segment.timestamp()};
+  if (segment.spans().empty() || !repository_.RemoveSegment(name).ok()) return;
+  for (const BackupSpan& span : segment.spans()) {
+    for (const BackupObject* object : ObjectsOf(span)) {
+      if (!repository_.storage().Remove(object->name()).ok()) return;
+    }
+  }
 }
 
 Status Archive::CopyCommits(const BackupRange& range, Work& work, BackupManifest* segment,

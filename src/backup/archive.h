@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <map>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -33,7 +34,8 @@ class Archive {
   // Adds all commits up to now. After an error it may be called again; after kOutOfRange and
   // kNotFound, Begin() comes first.
   Result<BackupManifest> AddSegment();
-  // The cluster need not keep anything for it any more.
+  // The cluster need not keep anything for it any more. Returns kNotFound if it keeps nothing for
+  // this location.
   Status End();
   // Makes the cluster keep the commits for the next segment for another `Options::keep`. It does
   // not use the storage. Requires a successful Begin().
@@ -43,6 +45,8 @@ class Archive {
   using Marks = std::map<std::string, std::string>;  // By the range that was asked for.
 
   std::string Service() const;
+  // Removes what a failed attempt has written, as far as the storage allows. Prune does the rest.
+  void Discard(const BackupManifest& segment);
   Status CopyCommits(const BackupRange& range, Work& work, BackupManifest* segment, Marks* marks);
 
   Cluster& cluster_;
@@ -50,6 +54,8 @@ class Archive {
   const Options options_;
   BackupRange scope_;
   std::uint64_t since_ = 0;
+  // Set while the next segment does not continue an earlier one; see BackupManifest.
+  std::optional<std::uint64_t> previous_end_;
   Marks marks_;       // As of `since_`.
   std::mutex mutex_;  // For what the jobs of a segment fill.
 };

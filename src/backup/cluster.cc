@@ -125,6 +125,16 @@ Status Cluster::KeepVersions(const std::string& service, std::uint64_t timestamp
   return Status(Code::kOutOfRange, "the cluster no longer keeps the versions of that time");
 }
 
+Result<std::vector<std::string>> Cluster::KeepingServices() {
+  RUTILE_ASSIGN_OR_RETURN(const auto state, Ask<pdpb::GetGCStateResponse>(
+                                                "/pdpb.PD/GetGCState", pdpb::GetGCStateRequest()));
+  std::vector<std::string> services;
+  for (const pdpb::GCBarrierInfo& barrier : state.gc_state().gc_barriers()) {
+    services.push_back(barrier.barrier_id());
+  }
+  return services;
+}
+
 Result<std::vector<std::string>> Cluster::Addresses() {
   pdpb::GetAllStoresRequest request;
   request.set_exclude_tombstone_stores(true);

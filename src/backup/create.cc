@@ -4,8 +4,10 @@
 #include <mutex>
 #include <utility>
 
+#include "backup/catalog.h"
 #include "backup/cut.h"
 #include "backup/layers.h"
+#include "backup/location_lock.h"
 #include "backup/ranges.h"
 
 namespace rutile::backup {
@@ -29,10 +31,11 @@ struct Chore {
 // Copies what a manifest lacks of its cut.
 class Copier {
  public:
-  Copier(Cluster& cluster, Repository& repository, const CreateOptions& options,
+  Copier(Cluster& cluster, Repository& repository, LocationLock& lock, const CreateOptions& options,
          BackupManifest* manifest)
       : cluster_(cluster),
         repository_(repository),
+        location_lock_(lock),
         options_(options),
         cut_(*manifest),
         manifest_(*manifest) {}
@@ -190,6 +193,7 @@ class Copier {
   }
 
   Status Save() {
+    RUTILE_RETURN_IF_ERROR(location_lock_.Check());
     const Instant began = clock_.Now();
     BackupManifest copy;
     {
@@ -205,6 +209,7 @@ class Copier {
 
   Cluster& cluster_;
   Repository& repository_;
+  LocationLock& location_lock_;
   const CreateOptions& options_;
   const posix::PosixClock clock_;
   const BackupManifest cut_;  // As it was at the beginning.
@@ -217,9 +222,8 @@ class Copier {
   BackupManifest& manifest_;  // Guarded by mutex_.
 };
 
-Status CheckScope(const Cluster& cluster, Repository& repository, const BackupManifest& found,
+Status CheckScope(Repository& repository, const BackupManifest& found,
                   const BackupManifest& wanted) {
-  RUTILE_RETURN_IF_ERROR(CheckIsOf(cluster, repository, found));
   const auto same = [](const BackupRange& a, const BackupRange& b) {
     return a.is_raw() == b.is_raw() && KeysOf(a) == KeysOf(b);
   };
@@ -230,32 +234,73 @@ Status CheckScope(const Cluster& cluster, Repository& repository, const BackupMa
                     "another location");
 }
 
+// Makes `manifest` an increment of the newest backup, unless it has to be a full backup.
+Status BuildOnNewest(Repository& repository, const Catalog& catalog, const CreateOptions& options,
+                     BackupManifest* manifest) {
+  RUTILE_ASSIGN_OR_RETURN(const std::optional<BackupManifest> newest,
+                          LoadNewestReadableBackup(repository, catalog));
+  if (newest) RUTILE_RETURN_IF_ERROR(CheckScope(repository, *newest, *manifest));
+  if (options.is_full) return {};
+  if (!newest || newest->timestamp() != catalog.backups.back()) {
+    return Status(Code::kCorruption, "the manifest of backup " +
+                                         std::to_string(catalog.backups.back()) + " in " +
+                                         repository.storage().location() +
+                                         " is damaged; --full makes a backup that does without it");
+  }
+  // Each backup needs one key only, so an old key can be retired together with its backups.
+  if (newest->key_id() != repository.key_id()) {
+    options.work.on_note("the encryption key has changed, so this is a full backup");
+    return {};
+  }
+  manifest->set_seed(newest->seed());
+  manifest->set_is_full(false);
+  *manifest->mutable_earlier() = Overlay(newest->spans(), {});
+  return {};
+}
+
 // The manifest to fill: one that was begun, or a new one that builds on the newest backup.
 Result<BackupManifest> Begin(Cluster& cluster, Repository& repository,
                              const CreateOptions& options) {
+  RUTILE_ASSIGN_OR_RETURN(const Catalog catalog, Catalog::Load(repository));
+  RUTILE_RETURN_IF_ERROR(CheckOwner(repository, catalog, cluster.id()));
+  const std::uint64_t newest = catalog.backups.empty() ? 0 : catalog.backups.back();
+  RUTILE_ASSIGN_OR_RETURN(const std::uint64_t now, cluster.Now());
+  if (newest > now) {
+    // Prune would take the new backup for an old one.
+    return Status(Code::kFailedPrecondition,
+                  repository.storage().location() + " has a backup of " + TimeOf(newest) +
+                      ", which is later than the cluster's clock; back up to a new location");
+  }
   RUTILE_ASSIGN_OR_RETURN(BackupManifest manifest, NewManifest(cluster, options.scope));
   manifest.set_seed(posix::RandomSeed());
   manifest.set_is_full(true);
-  RUTILE_ASSIGN_OR_RETURN(const std::vector<std::uint64_t> ids, repository.Backups());
-  if (!ids.empty()) {
-    const Result<BackupManifest> newest = repository.LoadBackup(ids.back());
-    if (!newest.ok() && !options.is_full) {
-      return Status(newest.status().code(), std::string(newest.status().message()) +
-                                                "; --full makes a backup that does without it");
-    }
-    if (newest.ok())
-      RUTILE_RETURN_IF_ERROR(CheckScope(cluster, repository, newest.value(), manifest));
-    if (!options.is_full) {
-      manifest.set_seed(newest.value().seed());
-      manifest.set_is_full(false);
-      *manifest.mutable_earlier() = Overlay(newest.value().spans(), {});
-    }
-  }
+  if (newest != 0) RUTILE_RETURN_IF_ERROR(BuildOnNewest(repository, catalog, options, &manifest));
   RUTILE_ASSIGN_OR_RETURN(std::optional<BackupManifest> begun, repository.LoadUnfinished());
-  const bool is_of_use = begun && (ids.empty() || begun->timestamp() > ids.back()) &&
-                         (begun->is_full() || !options.is_full) &&
-                         CheckScope(cluster, repository, *begun, manifest).ok();
+  const bool is_of_use =
+      begun && begun->timestamp() > newest && begun->cluster_id() == cluster.id() &&
+      begun->key_id() == repository.key_id() && (begun->is_full() || !options.is_full) &&
+      CheckScope(repository, *begun, manifest).ok();
   return is_of_use ? *std::move(begun) : std::move(manifest);
+}
+
+// Drops the spans that have a missing or damaged file, so that their keys are copied again.
+Status DropDamagedSpans(Repository& repository, const CreateOptions& options, Spans* spans) {
+  RUTILE_ASSIGN_OR_RETURN(const std::vector<Status> found,
+                          CheckFiles(repository, ListOf(*spans), options.check, options.work));
+  Spans intact;
+  auto status = found.begin();
+  for (BackupSpan& span : *spans) {
+    if ((status++)->ok()) *intact.Add() = std::move(span);
+  }
+  const auto damage = std::ranges::find_if_not(found, &Status::ok);
+  if (damage != found.end()) {
+    options.work.on_note("warning: " + std::string(damage->message()) + "; copying " +
+                         std::to_string(spans->size() - intact.size()) +
+                         " damaged key ranges again. `rutile backup verify` shows which earlier "
+                         "backups are affected");
+  }
+  spans->Swap(&intact);
+  return {};
 }
 
 // Whether the cluster has all that the manifest lacks, as of its moment.
@@ -300,6 +345,28 @@ void Complete(BackupManifest* manifest) {
   manifest->clear_saved_at();
 }
 
+// Publishes a complete manifest as the newest backup.
+Status Publish(Repository& repository, LocationLock& lock, const CreateOptions& options,
+               const BackupManifest& manifest) {
+  const auto has_pairs = [](const BackupSpan& span) { return span.pairs() > 0; };
+  if (std::ranges::none_of(manifest.spans(), has_pairs)) {
+    if (!options.allows_empty) {
+      RUTILE_RETURN_IF_ERROR(repository.RemoveUnfinished());
+      return Status(Code::kNotFound,
+                    "no key matches --keys and --keyspace, so no backup was made; give "
+                    "--allow-empty if that is expected");
+    }
+    options.work.on_note("warning: there are no keys to back up, so this backup is empty");
+  }
+  // Files can disappear during a long run, for example through a bucket's expiration rule.
+  Status present =
+      RequireFiles(repository, ListOf(manifest.spans()), CheckDepth::kPresence, options.work);
+  RUTILE_RETURN_IF_ERROR(std::move(present).WithContext("the backup was not finished"));
+  RUTILE_RETURN_IF_ERROR(lock.Check());
+  RUTILE_RETURN_IF_ERROR(repository.Save(manifest));
+  return repository.RemoveUnfinished();
+}
+
 }  // namespace
 
 Result<BackupManifest> NewManifest(Cluster& cluster, const std::vector<BackupRange>& scope) {
@@ -319,17 +386,15 @@ Result<BackupManifest> NewManifest(Cluster& cluster, const std::vector<BackupRan
   return manifest;
 }
 
-Status CheckIsOf(const Cluster& cluster, Repository& repository, const BackupManifest& found) {
-  if (found.cluster_id() == cluster.id()) return {};
-  return Status(Code::kFailedPrecondition,
-                repository.storage().location() + " has backups of cluster " +
-                    std::to_string(found.cluster_id()) + ", this is cluster " +
-                    std::to_string(cluster.id()) + "; give another location");
-}
-
 Result<BackupManifest> Create(Cluster& cluster, Repository& repository,
                               const CreateOptions& options) {
+  RUTILE_ASSIGN_OR_RETURN(
+      const std::unique_ptr<LocationLock> lock,
+      LocationLock::Acquire(repository.storage(), LocationLock::Purpose::kCreate,
+                            {.on_note = options.work.on_note}));
   RUTILE_ASSIGN_OR_RETURN(BackupManifest manifest, Begin(cluster, repository, options));
+  RUTILE_RETURN_IF_ERROR(DropDamagedSpans(repository, options, manifest.mutable_earlier()));
+  RUTILE_RETURN_IF_ERROR(DropDamagedSpans(repository, options, manifest.mutable_spans()));
   // Who comes back the next day wants that day's data, whatever the cluster has kept.
   const auto silent = static_cast<std::int64_t>(posix::PosixClock().WallMillis() / 1000) -
                       static_cast<std::int64_t>(manifest.saved_at());
@@ -340,20 +405,22 @@ Result<BackupManifest> Create(Cluster& cluster, Repository& repository,
                            (goes_on ? "" : ", from a new moment"));
     }
     if (!goes_on) RUTILE_RETURN_IF_ERROR(CutAnew(cluster, options, &manifest));
-    const Status status = Copier(cluster, repository, options, &manifest).Run();
+    const Status status = Copier(cluster, repository, *lock, options, &manifest).Run();
     if (status.ok()) break;
     const Code code = status.code();
     const bool may_pass = code == Code::kUnavailable || code == Code::kNotFound ||
                           code == Code::kDeadlineExceeded || code == Code::kOutOfRange;
     if (!may_pass || cuts == kCuts) {
-      return Status(code, std::string(status.message()) + "; the same command goes on from here");
+      return Status(code, std::string(status.message()) +
+                              ". The same command goes on from here, and `rutile backup prune` "
+                              "removes the unfinished backup");
     }
     options.work.on_note(std::string(status.message()));
   }
   Complete(&manifest);
-  RUTILE_RETURN_IF_ERROR(repository.Save(manifest));
+  const Status published = Publish(repository, *lock, options, manifest);
   ReleaseVersionsOf(cluster, manifest);
-  RUTILE_RETURN_IF_ERROR(repository.RemoveUnfinished());
+  RUTILE_RETURN_IF_ERROR(published);
   return manifest;
 }
 

@@ -17,7 +17,10 @@ class FolderStorage final : public Storage {
     const std::size_t slash = name.find('/');
     const std::string folder = name.substr(0, slash);
     if (!files_.Exists(folder)) RUTILE_RETURN_IF_ERROR(files_.CreateDirectories(folder));
-    return WriteFileAtomically(files_, folder, name.substr(slash + 1), bytes);
+    Status status = WriteFileAtomically(files_, folder, name.substr(slash + 1), bytes);
+    // A partly written temporary file would keep a full disk full.
+    if (!status.ok()) static_cast<void>(files_.Remove(name + ".new"));
+    return status;
   }
   Result<std::string> Get(const std::string& name) override { return files_.ReadAll(name); }
   Result<std::vector<std::string>> List(const std::string& folder) override {

@@ -17,6 +17,9 @@ namespace {
 
 constexpr std::size_t kDigits = 20;  // Of a timestamp in a name, so that names sort.
 constexpr char kUnfinishedName[] = "unfinished/manifest";
+constexpr char kCheckpointName[] = "checkpoint/manifest";
+// A manifest is encrypted for its name. An object is bound to its manifest by its checksum.
+constexpr char kObjectContext[] = "object";
 
 std::string Padded(std::uint64_t timestamp) {
   const std::string digits = std::to_string(timestamp);
@@ -29,6 +32,16 @@ std::string SegmentName(const Segment& segment) {
 }
 
 std::string ChecksumLine(std::string_view json) { return "sha256 " + crypto::Sha256(json) + "\n"; }
+
+Result<std::string> ManifestJson(const BackupManifest& manifest) {
+  google::protobuf::util::JsonPrintOptions options;
+  options.preserve_proto_field_names = true;
+  std::string json;
+  if (!google::protobuf::util::MessageToJsonString(manifest, &json, options).ok()) {
+    return Status(Code::kInternal, "the manifest cannot be written as JSON");
+  }
+  return json + '\n';
+}
 
 bool IsObjectName(std::string_view name) {
   const std::size_t slash = name.find('/');
@@ -94,7 +107,7 @@ std::vector<Segment> SegmentsFrom(std::uint64_t timestamp, const std::vector<Seg
 }
 
 Result<std::vector<std::uint64_t>> Repository::Backups() {
-  RUTILE_ASSIGN_OR_RETURN(const std::vector<std::string> names, storage_->List("backups"));
+  RUTILE_ASSIGN_OR_RETURN(const std::vector<std::string> names, storage_->List(kBackups));
   std::vector<std::uint64_t> ids;
   for (const std::string& name : names) {
     if (const auto id = TimestampIn(name); id && name.size() == kDigits) ids.push_back(*id);
@@ -103,7 +116,7 @@ Result<std::vector<std::uint64_t>> Repository::Backups() {
 }
 
 Result<std::vector<Segment>> Repository::Segments() {
-  RUTILE_ASSIGN_OR_RETURN(const std::vector<std::string> names, storage_->List("archive"));
+  RUTILE_ASSIGN_OR_RETURN(const std::vector<std::string> names, storage_->List(kArchive));
   std::vector<Segment> segments;
   for (const std::string& name : names) {
     if (name.size() != 2 * kDigits + 1) continue;
@@ -113,11 +126,17 @@ Result<std::vector<Segment>> Repository::Segments() {
   return segments;
 }
 
-Result<BackupManifest> Repository::LoadBackup(std::uint64_t id) { return Load(BackupName(id)); }
+Result<BackupManifest> Repository::LoadBackup(std::uint64_t id) {
+  RUTILE_ASSIGN_OR_RETURN(BackupManifest manifest, Load(BackupName(id)));
+  if (manifest.timestamp() == id && manifest.since() == 0) return manifest;
+  return Damaged(BackupName(id), "is not the manifest that its name says");
+}
 Status Repository::RemoveBackup(std::uint64_t id) { return storage_->Remove(BackupName(id)); }
 
 Result<BackupManifest> Repository::LoadSegment(const Segment& segment) {
-  return Load(SegmentName(segment));
+  RUTILE_ASSIGN_OR_RETURN(BackupManifest manifest, Load(SegmentName(segment)));
+  if (manifest.timestamp() == segment.until && manifest.since() == segment.since) return manifest;
+  return Damaged(SegmentName(segment), "is not the manifest that its name says");
 }
 Status Repository::RemoveSegment(const Segment& segment) {
   return storage_->Remove(SegmentName(segment));
@@ -143,6 +162,20 @@ Status Repository::SaveUnfinished(const BackupManifest& manifest) {
 }
 Status Repository::RemoveUnfinished() { return storage_->Remove(kUnfinishedName); }
 
+Result<std::uint64_t> Repository::LoadCheckpoint() {
+  const Result<BackupManifest> manifest = Load(kCheckpointName);
+  if (manifest.status().code() == Code::kNotFound) return std::uint64_t{0};
+  RUTILE_RETURN_IF_ERROR(manifest.status());
+  return manifest.value().timestamp();
+}
+Status Repository::SaveCheckpoint(std::uint64_t timestamp) {
+  BackupManifest manifest;
+  manifest.set_format(kFormat);
+  manifest.set_timestamp(timestamp);
+  return SaveAs(kCheckpointName, manifest);
+}
+Status Repository::RemoveCheckpoint() { return storage_->Remove(kCheckpointName); }
+
 Status Repository::Damaged(const std::string& name, const std::string& what) const {
   return Status(Code::kCorruption, storage_->location() + "/" + name + " " + what);
 }
@@ -151,6 +184,29 @@ Result<BackupManifest> Repository::Load(const std::string& name) {
   RUTILE_ASSIGN_OR_RETURN(const std::string bytes, storage_->Get(name));
   const std::string json = bytes.substr(bytes.find('\n') + 1);
   if (bytes != ChecksumLine(json) + json) return Damaged(name, "does not match its checksum");
+  RUTILE_ASSIGN_OR_RETURN(BackupManifest manifest, Parse(name, json));
+  const bool is_encrypted = manifest.format() == kEncryptedFormat;
+  if (is_encrypted != cipher_.has_value()) {
+    return Status(Code::kFailedPrecondition,
+                  storage_->location() + "/" + name +
+                      (is_encrypted ? " is encrypted; give its key with --encryption-key-file"
+                                    : " is not encrypted; leave out --encryption-key-file, or "
+                                      "use a new location for encrypted backups"));
+  }
+  if (!is_encrypted) return manifest;
+  RUTILE_ASSIGN_OR_RETURN(const std::string inner, Decrypt(name, name, manifest.encrypted()));
+  return Parse(name, inner);
+}
+
+Result<std::string> Repository::Decrypt(const std::string& name, std::string_view context,
+                                        std::string_view bytes) const {
+  Result<std::string> plaintext = cipher_->Decrypt(context, bytes);
+  if (plaintext.ok()) return plaintext;
+  return Status(plaintext.status().code(), storage_->location() + "/" + name + " " +
+                                               std::string(plaintext.status().message()));
+}
+
+Result<BackupManifest> Repository::Parse(const std::string& name, const std::string& json) const {
   BackupManifest manifest;
   google::protobuf::util::JsonParseOptions options;
   options.ignore_unknown_fields = true;
@@ -160,20 +216,22 @@ Result<BackupManifest> Repository::Load(const std::string& name) {
         is_parsed = google::protobuf::util::JsonStringToMessage(json, &manifest, options).ok();
       }).WithContext(name));
   if (!is_parsed) return Damaged(name, "is no manifest");
-  if (manifest.format() <= kFormat) return manifest;
+  if (manifest.format() <= kEncryptedFormat) return manifest;
   return Status(Code::kFailedPrecondition, storage_->location() + "/" + name + " has format " +
                                                std::to_string(manifest.format()) +
                                                "; use the program that wrote it");
 }
 
 Status Repository::SaveAs(const std::string& name, const BackupManifest& manifest) {
-  google::protobuf::util::JsonPrintOptions options;
-  options.preserve_proto_field_names = true;
-  std::string json;
-  if (!google::protobuf::util::MessageToJsonString(manifest, &json, options).ok()) {
-    return Status(Code::kInternal, "the manifest cannot be written as JSON");
+  BackupManifest envelope;
+  if (cipher_) {
+    BackupManifest inner = manifest;
+    inner.set_key_id(cipher_->key_id());
+    RUTILE_ASSIGN_OR_RETURN(const std::string plaintext, ManifestJson(inner));
+    envelope.set_format(kEncryptedFormat);
+    envelope.set_encrypted(cipher_->Encrypt(name, plaintext));
   }
-  json += '\n';
+  RUTILE_ASSIGN_OR_RETURN(const std::string json, ManifestJson(cipher_ ? envelope : manifest));
   return storage_->Put(name, ChecksumLine(json) + json);
 }
 
@@ -184,24 +242,34 @@ Result<BackupObject> Repository::PutObject(const char* folder, std::uint64_t tim
       ::ZSTD_compress(packed.data(), packed.size(), bytes.data(), bytes.size(), /*level=*/1);
   if (::ZSTD_isError(size) != 0) return Status(Code::kInternal, ::ZSTD_getErrorName(size));
   packed.resize(size);
+  if (cipher_) packed = cipher_->Encrypt(kObjectContext, packed);
   BackupObject object;
   object.set_sha256(crypto::Sha256(packed));
   object.set_name(folder + ("/" + Padded(timestamp)) + "-" + object.sha256().substr(0, 32));
-  object.set_bytes(size);
+  object.set_bytes(packed.size());
   RUTILE_RETURN_IF_ERROR(storage_->Put(object.name(), packed));
   return object;
+}
+
+Result<std::string> Repository::GetStored(const BackupObject& object) {
+  const std::string& name = object.name();
+  if (!IsObjectName(name)) return Damaged(name, "is named by a manifest, but is not a backup file");
+  Result<std::string> stored = storage_->Get(name);
+  const Status status = stored.status();
+  if (status.code() == Code::kNotFound) return Damaged(name, "is missing");
+  if (status.code() == Code::kIoError) return Status(Code::kCorruption, status.message());
+  if (!status.ok() || crypto::Sha256(stored.value()) == object.sha256()) return stored;
+  return Damaged(name, "does not match its checksum");
 }
 
 Result<std::string> Repository::GetObject(const BackupObject& object, std::uint64_t max_bytes) {
   constexpr std::uint64_t kMaxObjectBytes = std::uint64_t{4} << 30;
   const std::string& name = object.name();
-  if (!IsObjectName(name)) return Damaged(name, "is named by a manifest, but is not a backup file");
-  const Result<std::string> packed = storage_->Get(name);
-  if (packed.status().code() == Code::kNotFound) return Damaged(name, "is missing");
-  RUTILE_RETURN_IF_ERROR(packed.status());
-  const std::string& from = packed.value();
-  if (crypto::Sha256(from) != object.sha256()) return Damaged(name, "does not match its checksum");
-  std::optional<std::string> bytes = Decompress(from, std::min(max_bytes, kMaxObjectBytes));
+  RUTILE_ASSIGN_OR_RETURN(std::string packed, GetStored(object));
+  if (cipher_) {
+    RUTILE_ASSIGN_OR_RETURN(packed, Decrypt(name, kObjectContext, packed));
+  }
+  std::optional<std::string> bytes = Decompress(packed, std::min(max_bytes, kMaxObjectBytes));
   if (!bytes) return Damaged(name, "does not decompress");
   return *std::move(bytes);
 }

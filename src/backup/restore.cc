@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <atomic>
 
+#include "backup/catalog.h"
+#include "backup/file_check.h"
 #include "backup/layers.h"
 #include "backup/ranges.h"
 #include "backup/target.h"
@@ -16,32 +18,61 @@ struct RestorePlan {
   std::uint64_t at = 0;
 };
 
+// Returns the timestamp to restore, given that backup `id` and the log reach `reach` without a gap.
+Result<std::uint64_t> ChooseTimestamp(const std::string& location, const Catalog& catalog,
+                                      std::uint64_t id, std::uint64_t reach,
+                                      const RestoreOptions& options) {
+  const bool has_gap = catalog.LogEnd() > reach;
+  const std::string closest = "; the closest is --at " + std::to_string(reach);
+  const std::string gap = "the log backup in " + location + " has a gap after " + TimeOf(reach) +
+                          ", so the commits from then to " + TimeOf(catalog.LogEnd()) +
+                          " cannot be restored";
+  if (!options.at) {
+    if (has_gap) {
+      options.work.on_note("warning: " + gap);
+    } else if (reach > id) {
+      options.work.on_note("the archive goes on to " + TimeOf(reach) +
+                           ": --at latest restores that");
+    }
+    return id;
+  }
+  if (*options.at == RestorePoint::End()) {
+    if (has_gap) return Status(Code::kOutOfRange, gap + closest);
+    if (!catalog.checkpoint_damage.ok()) {
+      options.work.on_note("warning: the end of the log backup cannot be confirmed: " +
+                           std::string(catalog.checkpoint_damage.message()));
+    }
+    return reach;
+  }
+  if (options.at->earliest <= reach) return std::min(options.at->latest, reach);
+  return Status(Code::kOutOfRange, location + " has nothing between " + TimeOf(reach) + " and " +
+                                       TimeOf(options.at->latest) + closest);
+}
+
 Result<RestorePlan> PlanRestore(Repository& repository, const RestoreOptions& options) {
   const std::string& location = repository.storage().location();
-  RUTILE_ASSIGN_OR_RETURN(const std::vector<std::uint64_t> ids, repository.Backups());
+  RUTILE_ASSIGN_OR_RETURN(const Catalog catalog, Catalog::Load(repository));
+  const std::vector<std::uint64_t>& ids = catalog.backups;
   if (ids.empty()) return Status(Code::kNotFound, location + " has no finished backup");
-  RestorePlan plan{.at = options.at.value_or(ids.back())};
-  const auto behind = std::ranges::upper_bound(ids, plan.at);
+  const auto behind = std::ranges::upper_bound(ids, options.at ? options.at->latest : ids.back());
   if (behind == ids.begin()) {
     return Status(Code::kOutOfRange,
                   "the oldest backup in " + location + " is of " + TimeOf(ids[0]));
   }
   const std::uint64_t id = *std::prev(behind);
+  RestorePlan plan;
   RUTILE_ASSIGN_OR_RETURN(plan.backup, repository.LoadBackup(id));
-  RUTILE_ASSIGN_OR_RETURN(const std::vector<Segment> all, repository.Segments());
-  const std::vector<Segment> chain = SegmentsFrom(id, all);
+  const std::vector<Segment> chain = SegmentsFrom(id, catalog.segments);
   const std::uint64_t reach = chain.empty() ? id : chain.back().until;
-  if (plan.at == RestoreOptions::kLatest) plan.at = reach;
-  if (plan.at > reach) {
-    return Status(Code::kOutOfRange, location + " has nothing between " + TimeOf(reach) + " and " +
-                                         TimeOf(plan.at) + "; the closest is --at " +
-                                         std::to_string(reach));
-  }
-  if (!options.at && reach > id) {
-    options.work.on_note("the archive goes on to " + TimeOf(reach) + ": --at latest restores that");
-  }
+  RUTILE_ASSIGN_OR_RETURN(plan.at, ChooseTimestamp(location, catalog, id, reach, options));
   for (std::size_t i = 0; i < chain.size() && std::max(id, chain[i].since) < plan.at; ++i) {
     RUTILE_ASSIGN_OR_RETURN(BackupManifest segment, repository.LoadSegment(chain[i]));
+    if (segment.cluster_id() != plan.backup.cluster_id()) {
+      return Status(Code::kFailedPrecondition,
+                    "the log backup in " + location + " is of another cluster than backup " +
+                        std::to_string(id) + "; --at " + std::to_string(id) +
+                        " restores the backup alone");
+    }
     for (const BackupKeyspace& keyspace : segment.keyspaces()) {  // It may have been made since.
       const auto& known = plan.backup.keyspaces();
       if (std::ranges::find(known, keyspace.id(), &BackupKeyspace::id) != known.end()) continue;
@@ -56,6 +87,20 @@ Result<RestorePlan> PlanRestore(Repository& repository, const RestoreOptions& op
 bool Concerns(const Rule& rule, const BackupSpan& span) {
   return span.pairs() > 0 && rule.is_raw == span.range().is_raw() &&
          !rule.keys.Within(KeysOf(span.range())).empty();
+}
+
+// Tells the operator how to go on after a restore has failed halfway.
+std::string AdviceAfter(const Status& failure) {
+  switch (failure.code()) {
+    case Code::kUnavailable:
+    case Code::kDeadlineExceeded: return "repeat it with --overwrite";
+    case Code::kCorruption:
+      return "find an intact backup with `rutile backup verify`, and restore that into an empty "
+             "cluster with --at";
+    default:
+      return "remove the cause (for example, raise max-value-bytes to what the old cluster had), "
+             "and then repeat it with --overwrite";
+  }
 }
 
 class Restorer {
@@ -74,9 +119,13 @@ class Restorer {
                                                return target_.IdOf(keyspace);
                                              }));
     std::uint64_t total = 0;
+    SpanList needed;
     for (const Round& round : PlanRounds()) {
       for (const BackupSpan* span : round.spans) total += span->bytes();
+      needed.insert(needed.end(), round.spans.begin(), round.spans.end());
     }
+    RUTILE_RETURN_IF_ERROR(RequireFiles(repository_, needed, CheckDepth::kPresence, options_.work)
+                               .WithContext("no key was restored"));
     if (!options_.overwrites) RUTILE_RETURN_IF_ERROR(CheckIsFree());
     SplitAhead();
     Work work(options_.work, total);
@@ -86,13 +135,19 @@ class Restorer {
       });
       if (status.ok()) continue;
       return Status(status.code(), std::string(status.message()) +
-                                       "; some keys may be restored: repeat it with --overwrite");
+                                       "; some keys may be restored: " + AdviceAfter(status));
     }
     if (homeless_ > 0) {
       return Status(Code::kFailedPrecondition,
                     std::to_string(homeless_) +
                         " keys were left out: they lie in keyspaces that were never created, whose "
                         "ids others have in this cluster; restore into a new cluster");
+    }
+    if (pairs_ == 0 && expired_ == 0) {
+      return Status(Code::kNotFound,
+                    "nothing was restored: " + repository_.storage().location() +
+                        " has no matching key as of " + TimeOf(plan_.at) +
+                        "; check --at, --prefix, --start, --end, --keys and --keyspace");
     }
     return Restored{.backup = plan_.backup.timestamp(),
                     .at = plan_.at,
@@ -200,7 +255,7 @@ class Restorer {
       RUTILE_ASSIGN_OR_RETURN(const std::uint64_t written, Write(rule, {first, end}, work));
       counted += written;
     }
-    if (!is_of_commits && WantsAll(span.range().is_raw())) homeless_ += loaded.pairs.size() - taken;
+    if (WantsAll(span.range().is_raw())) homeless_ += loaded.pairs.size() - taken;
     return work.Step(span.bytes() - std::min(counted, span.bytes()), 0);
   }
 

@@ -10,10 +10,21 @@
 
 namespace rutile::backup {
 
-struct RestoreOptions {
-  static constexpr std::uint64_t kLatest = UINT64_MAX;  // As far as the archive goes.
+// The state to restore: the newest one that the location has from `earliest` to `latest`.
+struct RestorePoint {
+  static RestorePoint At(std::uint64_t timestamp) { return {timestamp, timestamp}; }
+  // Stands for the end of the log backup, or for the newest backup if that is later.
+  static RestorePoint End() { return At(UINT64_MAX); }
 
-  std::optional<std::uint64_t> at = {};  // A timestamp; nothing: that of the newest backup.
+  bool operator==(const RestorePoint&) const = default;
+
+  // They differ for a time of day, which stands for all timestamps of its millisecond.
+  std::uint64_t earliest = 0;
+  std::uint64_t latest = 0;
+};
+
+struct RestoreOptions {
+  std::optional<RestorePoint> at = {};  // Nothing: the newest backup.
   Choice choice = {};
   // Keys that are there are written over or stay. Else none may be where keys are restored to.
   bool overwrites = false;
@@ -33,6 +44,7 @@ struct Restored {
 // there. Keys get new timestamps. Until it ends, readers see some of the keys and not others.
 //
 // kOutOfRange: backups and archive do not have that timestamp. kAlreadyExists: see `overwrites`.
+// kNotFound: no key matches. A missing file is reported as kCorruption before any key is written.
 Result<Restored> Restore(Cluster& cluster, Repository& repository, const RestoreOptions& options);
 
 }  // namespace rutile::backup

@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <map>
 #include <set>
-#include <span>
 #include <utility>
 
+#include "backup/catalog.h"
 #include "backup/layers.h"
 #include "backup/ranges.h"
 
@@ -22,13 +22,15 @@ struct SpanToRead {
 };
 using SpansToRead = std::map<std::string, SpanToRead>;
 
-Status Gather(const Result<BackupManifest>& loaded, SpansToRead* spans, Verdict* verdict) {
+Status Gather(const Result<BackupManifest>& loaded, SpansToRead* spans,
+              std::set<std::uint64_t>* clusters, Verdict* verdict) {
   if (loaded.status().code() == Code::kCorruption) {
     verdict->damage.emplace_back(loaded.status().message());
     return {};
   }
   RUTILE_RETURN_IF_ERROR(loaded.status());
   const BackupManifest& manifest = loaded.value();
+  clusters->insert(manifest.cluster_id());
   const bool is_segment = manifest.since() != 0;
   const std::string owner = is_segment ? "the archive from " + TimeOf(manifest.since()) + " on"
                                        : "backup " + std::to_string(manifest.timestamp());
@@ -47,23 +49,18 @@ Status Gather(const Result<BackupManifest>& loaded, SpansToRead* spans, Verdict*
   return {};
 }
 
-void NoteNeeded(const Spans& spans, std::set<std::string>* needed) {
-  for (const BackupSpan& span : spans) {
-    for (const BackupLayer& layer : span.layers()) {
-      needed->insert({layer.pairs().name(), layer.index().name()});
-    }
+Status CheckLogCoverage(Repository& repository, const Catalog& catalog, const WorkOptions& options,
+                        Verdict* verdict) {
+  if (!catalog.checkpoint_damage.ok()) {
+    verdict->damage.emplace_back(catalog.checkpoint_damage.message());
   }
-}
-
-// Those of a folder that were written up to a timestamp and are not needed.
-Status RemoveFiles(Storage& storage, const std::string& folder, std::uint64_t until,
-                   const std::set<std::string>& needed, Pruned* pruned) {
-  RUTILE_ASSIGN_OR_RETURN(const std::vector<std::string> names, storage.List(folder));
-  for (const std::string& name : names) {
-    const std::string path = std::string(folder).append("/").append(name);
-    if (TimestampIn(name).value_or(UINT64_MAX) > until || needed.contains(path)) continue;
-    RUTILE_RETURN_IF_ERROR(storage.Remove(path));
-    ++pruned->files;
+  RUTILE_ASSIGN_OR_RETURN(const std::vector<LogGap> gaps, FindLogGaps(repository, catalog));
+  for (const LogGap& gap : gaps) {
+    if (gap.is_lost || !gap.is_before_newest_backup) {
+      verdict->damage.push_back(gap.ToString());
+    } else {
+      options.on_note("warning: " + gap.ToString());
+    }
   }
   return {};
 }
@@ -72,8 +69,9 @@ Status RemoveFiles(Storage& storage, const std::string& folder, std::uint64_t un
 
 Result<Verdict> Verify(Repository& repository, std::optional<std::uint64_t> only,
                        const WorkOptions& options) {
-  RUTILE_ASSIGN_OR_RETURN(std::vector<std::uint64_t> ids, repository.Backups());
-  RUTILE_ASSIGN_OR_RETURN(std::vector<Segment> segments, repository.Segments());
+  RUTILE_ASSIGN_OR_RETURN(const Catalog catalog, Catalog::Load(repository));
+  std::vector<std::uint64_t> ids = catalog.backups;
+  std::vector<Segment> segments = catalog.segments;
   if (only) {
     std::erase_if(ids, [&](std::uint64_t id) { return id != *only; });
     segments.clear();
@@ -85,12 +83,19 @@ Result<Verdict> Verify(Repository& repository, std::optional<std::uint64_t> only
   }
   Verdict verdict{.backups = ids.size(), .segments = segments.size()};
   SpansToRead all;
+  std::set<std::uint64_t> clusters;
   for (const std::uint64_t id : ids) {
-    RUTILE_RETURN_IF_ERROR(Gather(repository.LoadBackup(id), &all, &verdict));
+    RUTILE_RETURN_IF_ERROR(Gather(repository.LoadBackup(id), &all, &clusters, &verdict));
   }
   for (const Segment& segment : segments) {
-    RUTILE_RETURN_IF_ERROR(Gather(repository.LoadSegment(segment), &all, &verdict));
+    RUTILE_RETURN_IF_ERROR(Gather(repository.LoadSegment(segment), &all, &clusters, &verdict));
   }
+  if (clusters.size() > 1) {
+    verdict.damage.push_back("the location mixes the data of clusters " +
+                             std::to_string(*clusters.begin()) + " and " +
+                             std::to_string(*clusters.rbegin()));
+  }
+  if (!only) RUTILE_RETURN_IF_ERROR(CheckLogCoverage(repository, catalog, options, &verdict));
   std::vector<SpanToRead*> spans;
   for (auto& [bytes, one] : all) {
     spans.push_back(&one);
@@ -109,38 +114,6 @@ Result<Verdict> Verify(Repository& repository, std::optional<std::uint64_t> only
       verdict.damage.push_back(one->owners + ": " + std::string(one->found.message()));
   }
   return verdict;
-}
-
-Result<Pruned> Prune(Repository& repository, std::size_t keep) {
-  // In this order: a backup that is finished in between is seen as one or the other.
-  RUTILE_ASSIGN_OR_RETURN(const std::optional<BackupManifest> begun, repository.LoadUnfinished());
-  RUTILE_ASSIGN_OR_RETURN(const std::vector<std::uint64_t> ids, repository.Backups());
-  RUTILE_ASSIGN_OR_RETURN(const std::vector<Segment> segments, repository.Segments());
-  Pruned pruned{.backups = ids.size() - std::min(keep, ids.size())};
-  if (ids.empty()) return pruned;
-  const std::span<const std::uint64_t> kept = std::span(ids).subspan(pruned.backups);
-  std::set<std::string> needed;
-  for (const std::uint64_t id : kept) {
-    RUTILE_ASSIGN_OR_RETURN(const BackupManifest manifest, repository.LoadBackup(id));
-    NoteNeeded(manifest.spans(), &needed);
-  }
-  if (begun) {
-    NoteNeeded(begun->spans(), &needed);
-    NoteNeeded(begun->earlier(), &needed);
-  }
-  // Manifests go first, so that none is left without its files.
-  for (const std::uint64_t id : std::span(ids).first(pruned.backups)) {
-    RUTILE_RETURN_IF_ERROR(repository.RemoveBackup(id));
-  }
-  for (const Segment& segment : segments) {
-    if (segment.until > kept.front()) break;
-    RUTILE_RETURN_IF_ERROR(repository.RemoveSegment(segment));
-    ++pruned.segments;
-  }
-  Storage& storage = repository.storage();
-  RUTILE_RETURN_IF_ERROR(RemoveFiles(storage, Repository::kData, kept.back(), needed, &pruned));
-  RUTILE_RETURN_IF_ERROR(RemoveFiles(storage, Repository::kCommits, kept.front(), {}, &pruned));
-  return pruned;
 }
 
 }  // namespace rutile::backup

@@ -9,7 +9,6 @@
 #include "backup/repository.h"
 #include "backup/work.h"
 
-// What is done to a repository without a cluster.
 namespace rutile::backup {
 
 struct Verdict {
@@ -18,17 +17,10 @@ struct Verdict {
   std::uint64_t bytes = 0;
   std::vector<std::string> damage = {};  // A line each, with the backups that it concerns.
 };
-// Reads all that a restore would, of one backup or of all and of the archive.
+// Reads all that a restore would, of one backup or of all and of the archive, and needs no cluster.
+// A gap in the log backup is damage, unless the log backup was merely not running and a later
+// backup exists. Such a gap is only noted.
 Result<Verdict> Verify(Repository& repository, std::optional<std::uint64_t> only,
                        const WorkOptions& options);
-
-struct Pruned {
-  std::size_t backups = 0;
-  std::size_t segments = 0;
-  std::size_t files = 0;
-};
-// Removes all but the newest `keep` backups, which is at least one, and what only those others need
-// of files and of the archive. A backup may be made meanwhile. If it is cut off, it is repeated.
-Result<Pruned> Prune(Repository& repository, std::size_t keep);
 
 }  // namespace rutile::backup

@@ -8,6 +8,7 @@
 #include "backup/archive.h"
 #include "backup/create.h"
 #include "backup/progress_records.h"
+#include "backup/prune.h"
 #include "backup/ranges.h"
 #include "backup/restore.h"
 #include "backup/s3/storage.h"
@@ -16,6 +17,7 @@
 #include "cmd/backup_text.h"
 #include "cmd/client_session.h"
 #include "cmd/commands.h"
+#include "cmd/data_encryption.h"
 #include "cmd/text.h"
 
 namespace rutile::cmd {
@@ -34,7 +36,10 @@ struct BackupFlags {
   std::string at = {};
   std::string format = "text";
   std::optional<std::uint64_t> id = {};
-  std::size_t keep = 0;
+  backup::PruneOptions prune = {};
+  std::string encryption_key_file = {};
+  bool quick_check = false;
+  bool allow_empty = false;
   std::uint32_t every_seconds = 60;
   bool once = false;
   bool end = false;
@@ -91,10 +96,18 @@ Result<std::vector<BackupRange>> ScopeOf(const BackupJob& job) {
   return scope;
 }
 
+backup::CheckDepth CheckDepthOf(const BackupFlags& flags) {
+  return flags.quick_check ? backup::CheckDepth::kPresence : backup::CheckDepth::kChecksum;
+}
+
 Status CreateBackup(BackupJob& job) {
   RUTILE_RETURN_IF_ERROR(job.Connect());
   backup::CreateOptions options = job.flags.create;
   RUTILE_ASSIGN_OR_RETURN(options.scope, ScopeOf(job));
+  // A new cluster may be empty, but a filter that matches nothing is probably a mistake.
+  options.allows_empty =
+      job.flags.allow_empty || (job.flags.keys == "all" && job.flags.client.keyspace.empty());
+  options.check = CheckDepthOf(job.flags);
   options.patience = Milliseconds(job.flags.client.timeout_ms);
   options.work = job.work;
   RUTILE_ASSIGN_OR_RETURN(const BackupManifest made,
@@ -170,7 +183,8 @@ Status VerifyBackups(BackupJob& job) {
   for (const std::string& line : verdict.damage) job.Say(line);
   if (!verdict.damage.empty()) {
     return Status(Code::kCorruption,
-                  "there is damage, which later backups would share: make one with --full");
+                  "found damage or gaps: " + verdict.damage.front() +
+                      ". Make a new backup now with `rutile backup create --full`");
   }
   job.Say("whole: " + std::to_string(verdict.backups) + " backups and " +
           std::to_string(verdict.segments) + " segments of the archive, " +
@@ -179,8 +193,11 @@ Status VerifyBackups(BackupJob& job) {
 }
 
 Status PruneBackups(BackupJob& job) {
-  RUTILE_ASSIGN_OR_RETURN(const backup::Pruned pruned,
-                          backup::Prune(job.repository, job.flags.keep));
+  backup::PruneOptions options = job.flags.prune;
+  options.check = CheckDepthOf(job.flags);
+  options.work = job.work;
+  RUTILE_ASSIGN_OR_RETURN(const backup::Pruned pruned, backup::Prune(job.repository, options));
+  if (pruned.unfinished) job.progress.Note("removed an unfinished backup");
   job.Say("removed " + std::to_string(pruned.backups) + " backups, " +
           std::to_string(pruned.segments) + " segments of the archive and " +
           std::to_string(pruned.files) + " files");
@@ -191,7 +208,12 @@ Status ListBackups(BackupJob& job) { return PrintBackups(job.repository, job.fla
 
 Status RunBackupCommand(const BackupFlags& flags, Status (*action)(BackupJob&)) {
   RUTILE_ASSIGN_OR_RETURN(std::unique_ptr<backup::Storage> storage, OpenStorage(flags));
-  backup::Repository repository(std::move(storage));
+  std::optional<backup::Cipher> cipher;
+  if (!flags.encryption_key_file.empty()) {
+    RUTILE_ASSIGN_OR_RETURN(crypto::MasterKeys keys, ReadMasterKeys(flags.encryption_key_file));
+    cipher.emplace(std::move(keys));
+  }
+  backup::Repository repository(std::move(storage), std::move(cipher));
   ProgressLine progress;
   BackupJob job{.flags = flags, .repository = repository, .progress = progress};
   if (flags.jobs > 0) job.work.threads = flags.jobs;
@@ -237,6 +259,21 @@ void AddChoice(CLI::App& command, BackupFlags& flags) {
   command.add_option("--keyspace", flags.client.keyspace, "Only this one (default: all)");
 }
 
+void AddQuickCheck(CLI::App& command, BackupFlags& flags) {
+  command.add_flag("--quick-check", flags.quick_check,
+                   "Only check that earlier files exist, without reading them");
+}
+
+void AddPruneOptions(CLI::App& command, BackupFlags& flags) {
+  command.add_option("--keep", flags.prune.keep, "So many of the newest stay")
+      ->check(CLI::PositiveNumber)
+      ->required();
+  command.add_flag("--keep-unfinished", flags.prune.keeps_unfinished,
+                   "Keep an unfinished backup, so that `create` can resume it");
+  AddQuickCheck(command, flags);
+  AddPace(command, flags);
+}
+
 void AddRestoreOptions(CLI::App& command, BackupFlags& flags) {
   backup::Choice& choice = flags.restore.choice;
   AddChoice(command, flags);
@@ -271,6 +308,10 @@ void AddBackup(CLI::App& app, int* exit_code) {
         ->add_option("LOCATION", flags->location, "A folder on this machine, or s3://BUCKET/PREFIX")
         ->required();
     AddS3Options(*command, flags->s3);
+    command
+        ->add_option("--encryption-key-file", flags->encryption_key_file,
+                     "Keys of an encrypted location, one per line; the first one encrypts")
+        ->envname("RUTILE_BACKUP_KEY_FILE");
     command->callback([flags, action, exit_code] {
       if (const Status status = RunBackupCommand(*flags, action); !status.ok())
         *exit_code = Fail(status);
@@ -285,6 +326,9 @@ void AddBackup(CLI::App& app, int* exit_code) {
   CLI::App* create = add("create", "Copies what has changed since the last one", CreateBackup);
   AddChoice(*create, *flags);
   create->add_flag("--full", flags->create.is_full, "Shares no file with earlier backups");
+  create->add_flag("--allow-empty", flags->allow_empty,
+                   "Succeed even if --keys and --keyspace match no key");
+  AddQuickCheck(*create, *flags);
   files(create);
   AddRestoreOptions(*add("restore", "Writes a backup into a cluster", RestoreBackup), *flags);
   add("list", "The backups, and how far the archive goes", ListBackups)
@@ -303,10 +347,8 @@ void AddBackup(CLI::App& app, int* exit_code) {
   archive->add_flag("--once", flags->once, "One segment, up to now");
   archive->add_flag("--end", flags->end, "Nothing more: the cluster need not keep commits for it");
   files(archive);
-  add("prune", "Removes old backups, and what only they need", PruneBackups)
-      ->add_option("--keep", flags->keep, "So many of the newest stay")
-      ->check(CLI::PositiveNumber)
-      ->required();
+  AddPruneOptions(*add("prune", "Removes old backups, and what only they need", PruneBackups),
+                  *flags);
 }
 
 }  // namespace rutile::cmd

@@ -11,7 +11,7 @@
 #include <regex>
 #include <utility>
 
-#include "backup/restore.h"
+#include "backup/catalog.h"
 #include "base/json.h"
 #include "cmd/commands.h"
 
@@ -34,11 +34,13 @@ Totals TotalsOf(const BackupManifest& manifest) {
 
 }  // namespace
 
-Result<std::uint64_t> ParseMoment(const std::string& text) {
-  if (text == "latest") return backup::RestoreOptions::kLatest;
+Result<backup::RestorePoint> ParseMoment(const std::string& text) {
+  if (text == "latest") return backup::RestorePoint::End();
   std::uint64_t timestamp = 0;
   const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), timestamp);
-  if (error == std::errc() && end == text.data() + text.size()) return timestamp;
+  if (error == std::errc() && end == text.data() + text.size()) {
+    return backup::RestorePoint::At(timestamp);
+  }
   static const std::regex form(
       R"((\d{4}-\d\d-\d\d)[T ](\d\d:\d\d:\d\d)(?:[.,](\d+))? ?(Z|[+-][\d:]+))");
   std::smatch parts;
@@ -56,7 +58,8 @@ Result<std::uint64_t> ParseMoment(const std::string& text) {
   }
   const std::uint64_t millis =
       static_cast<std::uint64_t>(seconds) * 1000 + std::stoull((parts.str(3) + "000").substr(0, 3));
-  return ((millis + 1) << client::kTimestampCountBits) - 1;
+  return backup::RestorePoint{.earliest = millis << client::kTimestampCountBits,
+                              .latest = ((millis + 1) << client::kTimestampCountBits) - 1};
 }
 
 std::string Mebibytes(std::uint64_t bytes) {
@@ -72,8 +75,9 @@ std::string SizeOf(const BackupManifest& manifest) {
 }
 
 Status PrintBackups(backup::Repository& repository, bool as_json) {
-  RUTILE_ASSIGN_OR_RETURN(const std::vector<std::uint64_t> ids, repository.Backups());
-  RUTILE_ASSIGN_OR_RETURN(const std::vector<backup::Segment> segments, repository.Segments());
+  RUTILE_ASSIGN_OR_RETURN(const backup::Catalog catalog, backup::Catalog::Load(repository));
+  const std::vector<std::uint64_t>& ids = catalog.backups;
+  const std::vector<backup::Segment>& segments = catalog.segments;
   RUTILE_ASSIGN_OR_RETURN(const std::optional<BackupManifest> begun, repository.LoadUnfinished());
   if (ids.empty() && !begun && segments.empty()) {
     return Status(Code::kNotFound, repository.storage().location() + " has no backups");
@@ -97,19 +101,30 @@ Status PrintBackups(backup::Repository& repository, bool as_json) {
                                {"pairs", TotalsOf(manifest).pairs},
                                {"bytes", TotalsOf(manifest).bytes},
                                {"written_bytes", manifest.written_bytes()}});
+    if (!manifest.key_id().empty()) {
+      lines.back() += "; key " + manifest.key_id();
+      json["backups"].back()["key_id"] = manifest.key_id();
+    }
     if (chain.empty()) continue;
     lines.back() += "; archived up to " + backup::TimeOf(chain.back().until);
     json["backups"].back()["archived_until"] = backup::TimeOf(chain.back().until);
   }
   if (begun) {
-    lines.push_back("unfinished          " + backup::TimeOf(begun->timestamp()) + "  " +
-                    SizeOf(*begun));
+    // This line has no time, because every time in the table can be restored.
+    lines.push_back("unfinished          cannot be restored        " + SizeOf(*begun));
     json["unfinished"] = {{"time", backup::TimeOf(begun->timestamp())},
                           {"bytes", TotalsOf(*begun).bytes}};
   }
+  if (lines.empty() && !damage.ok()) return damage;
   if (lines.empty()) lines.emplace_back("an archive, and no backup that it could follow");
   for (const std::string& line : as_json ? std::vector{DumpJson(json, 2)} : lines) PrintLine(line);
-  return damage;
+  RUTILE_RETURN_IF_ERROR(damage);
+  RUTILE_ASSIGN_OR_RETURN(const auto gaps, backup::FindLogGaps(repository, catalog));
+  for (const backup::LogGap& gap : gaps) {
+    std::fprintf(stderr, "warning: the log backup has a gap after %s\n",
+                 backup::TimeOf(gap.since).c_str());
+  }
+  return {};
 }
 
 ProgressLine::ProgressLine() : is_terminal_(::isatty(STDERR_FILENO) != 0) {}

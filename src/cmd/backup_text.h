@@ -4,15 +4,15 @@
 #include <string>
 
 #include "backup/repository.h"
+#include "backup/restore.h"
 #include "backup/work.h"
 #include "base/status.h"
 
 // What `rutile backup` reads from people, and says to them.
 namespace rutile::cmd {
 
-// "latest", a timestamp, or a time such as "2026-01-31T12:00:00Z", which stands for the last
-// timestamp of its millisecond.
-Result<std::uint64_t> ParseMoment(const std::string& text);
+// Parses "latest", a timestamp, or a time such as "2026-01-31T12:00:00Z".
+Result<backup::RestorePoint> ParseMoment(const std::string& text);
 
 // "1234 pairs, 5.6 MiB; 0.7 MiB written".
 std::string SizeOf(const BackupManifest& manifest);

@@ -1,0 +1,25 @@
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+namespace rutile::backup {
+
+// Identifies a process so that another one on the same machine can tell whether it still runs.
+// The strings contain only letters, digits, '.' and '-', so they can be part of a file name.
+struct ProcessId {
+  enum class State : std::uint8_t { kRunning, kExited, kUnknown };
+
+  static ProcessId Current();
+  // Returns kUnknown for a process on another machine or in another container.
+  State GetState() const;
+
+  bool operator==(const ProcessId&) const = default;
+
+  std::string host = {};     // This is only for messages.
+  std::string machine = {};  // Stands for one boot and one PID namespace. Empty if unknown.
+  std::string pid = {};
+  std::string start_time = {};  // Tells apart processes that reuse a PID.
+};
+
+}  // namespace rutile::backup
