@@ -40,6 +40,7 @@ rutile_library(sim
 rutile_test(sim
   SOURCES bit_rot_test.cc bounds_test.cc linearizability_test.cc balance_test.cc hot_ranges_test.cc join_test.cc membership_test.cc merge_judge_test.cc notice_judge_test.cc run_file_test.cc scenario_test.cc simulation_test.cc
           snapshot_isolation_test.cc space_test.cc transaction_records_test.cc
+          control_test.cc
   DEPS base codec engine mvcc sim)
 
 # The files of tests/scenarios.

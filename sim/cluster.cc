@@ -116,7 +116,8 @@ Result<std::unique_ptr<engine::KvEngine>> Cluster::OpenEngine(std::size_t node) 
   auto damaged = std::make_unique<engine::DamagedEngine>(std::move(engine), process.damage);
   process.engine = damaged.get();
   return std::unique_ptr<engine::KvEngine>(std::make_unique<ObservedEngine>(
-      std::move(damaged), [this, node](const engine::WriteBatch& batch) {
+      std::make_unique<GuardedEngine>(std::move(damaged), *process.control),
+      [this, node](const engine::WriteBatch& batch) {
         for (const WriteObserver& observer : write_observers_) observer(node, batch);
       }));
 }
@@ -136,6 +137,26 @@ void Cluster::DamageRecord(std::size_t node, std::size_t choice) {
   if (!records.empty()) processes_[node].damage->push_back(records[choice % records.size()]);
 }
 
+store::Store::Executors Cluster::NewExecutors(std::size_t node) {
+  Machine& host = machine(node);
+  store::Store::Executors executors;
+  executors.regions = {&host.NewExecutor("region-1"), &host.NewExecutor("region-2")};
+  executors.apply = {&host.NewExecutor("apply")};
+  for (std::size_t i = 0; i < StreamsOf(node); ++i) {
+    executors.log.push_back(&host.NewExecutor(i == 0 ? "log" : "log-" + std::to_string(i)));
+  }
+  executors.background = &host.NewExecutor("background");
+  executors.reads = &host.NewExecutor("reads");
+  executors.disk = &host.NewExecutor("disk");
+  processes_[node].control = std::make_unique<ControlGuard>(
+      host.NewExecutor("control"), world_, host.disk(), [this, node](const std::string& offense) {
+        const std::string what = "the control executor of node " + NameOf(node) + " " + offense;
+        if (stopped_.insert(what).second) violations_.push_back(what);
+      });
+  executors.control = processes_[node].control.get();
+  return executors;
+}
+
 Status Cluster::Open(std::size_t index) {
   Process& process = processes_[index];
   Machine& machine = *process.machine;
@@ -143,14 +164,7 @@ Status Cluster::Open(std::size_t index) {
   RUTILE_ASSIGN_OR_RETURN(process.lock, files.Lock("LOCK"));
   RUTILE_ASSIGN_OR_RETURN(node::Identity identity, IdentityOf(index, files));
   process.requests = &machine.NewExecutor("requests");
-  store::Store::Executors executors;
-  executors.regions = {&machine.NewExecutor("region-1"), &machine.NewExecutor("region-2")};
-  executors.apply = {&machine.NewExecutor("apply")};
-  for (std::size_t i = 0; i < StreamsOf(index); ++i) {
-    executors.log.push_back(&machine.NewExecutor(i == 0 ? "log" : "log-" + std::to_string(i)));
-  }
-  executors.background = &machine.NewExecutor("background");
-  executors.reads = &machine.NewExecutor("reads");
+  const store::Store::Executors executors = NewExecutors(index);
   RUTILE_ASSIGN_OR_RETURN(
       std::unique_ptr<node::Node> node,
       node::Node::Open(
@@ -167,14 +181,15 @@ Status Cluster::Open(std::size_t index) {
            .files = files,
            .transport = machine.transport(),
            .executors = executors,
-           .requests = *executors.background,
+           .requests = *process.requests,
            .logger = *process.logger,
            .open_engine = [this, index] { return OpenEngine(index); },
            .on_failure = [this, index](const Status& failure) { OnFailure(index, failure); },
            .on_removed = [this, index] { OnRemoved(index); },
            .core_observer = [this, index](RegionId region, PeerId peer) -> raft::Observer* {
              return core_observer_ ? core_observer_(index, region, peer) : nullptr;
-           }}));
+           },
+           .probe_files = options_.probes_disks ? &files : nullptr}));
   process.recovered = std::move(node);
   // Recovery took time: until it is over nobody can reach the node.
   world_.After(Duration(0), [this, index, boot = machine.boots()] {

@@ -18,6 +18,7 @@
 #include "env/sim/world.h"
 #include "node/cluster_spec.h"
 #include "node/node.h"
+#include "sim/control_guard.h"
 
 namespace rutile::rpc {
 class Methods;
@@ -42,6 +43,8 @@ class Cluster {
     txn::MemoryLocks::Options memory_locks = {};
     std::size_t log_streams = 1;
     bool log_streams_change = false;  // From start to start, from one up to log_streams.
+    // Nodes write a probe file every second, as real ones do. It takes part of the injected faults.
+    bool probes_disks = false;
     LogLevel log_level = LogLevel::kWarn;
     std::function<void(const std::string&)> log = {};  // Gets every line.
   };
@@ -117,6 +120,7 @@ class Cluster {
     std::unique_ptr<Logger> logger;
     std::shared_ptr<engine::DamagedRanges> damage = std::make_shared<engine::DamagedRanges>();
     // Of the running process.
+    std::unique_ptr<ControlGuard> control = {};
     std::unique_ptr<DirectoryLock> lock = {};
     engine::KvEngine* engine = nullptr;          // The node's.
     std::unique_ptr<node::Node> recovered = {};  // Not begun yet.
@@ -139,6 +143,7 @@ class Cluster {
   // With how many streams of its log the node starts now.
   std::size_t StreamsOf(std::size_t node);
   void Recover(std::size_t node);
+  store::Store::Executors NewExecutors(std::size_t node);
   Status Open(std::size_t node);
   Result<std::unique_ptr<engine::KvEngine>> OpenEngine(std::size_t node);
   // The node's disk has failed, or it cannot start.

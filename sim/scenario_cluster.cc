@@ -249,8 +249,11 @@ std::uint64_t ClusterLevel::SegmentsOf(std::size_t node) {
 }
 
 void ClusterLevel::SetPaused(const Part& part, bool paused) {
-  static const std::map<std::string, std::string> kExecutors = {
-      {"writer", "log"}, {"apply", "apply"}, {"reader", "background"}, {"process", ""}};
+  static const std::map<std::string, std::string> kExecutors = {{"writer", "log"},
+                                                                {"apply", "apply"},
+                                                                {"reader", "background"},
+                                                                {"control", "control"},
+                                                                {"process", ""}};
   for (const auto& executor : cluster_->machine(part.second - 1).executors()) {
     const std::string& name = kExecutors.at(part.first);
     if (!name.empty() && executor->name() != name) continue;

@@ -51,6 +51,8 @@ Status ClusterLevel::ReadOption(ScenarioWords& words) {
     look_every_ = std::max(look_every_, Milliseconds(1));
   } else if (words.Take("awake")) {
     replica.quiet_groups = false;
+  } else if (words.Take("probe")) {
+    options_.probes_disks = true;
   } else if (words.Take("no-lease")) {
     replica.lease_reads = false;
   } else if (words.Take("apply-when-durable")) {
@@ -61,6 +63,7 @@ Status ClusterLevel::ReadOption(ScenarioWords& words) {
     return words.Expected(
         "seed N, no-lease, apply-when-durable, one-entry-messages, window N, segment-bytes N, "
         "max-segments N, keep-entries N, snapshot-part-bytes N, founders N, replicas N, awake, "
+        "probe, "
         "look-every SPAN or balance "
         "dead-after SPAN");
   }
@@ -73,7 +76,8 @@ void ClusterLevel::AddClusterVerbs() {
       "names the nodes (capital letters, or N1..50) and starts them. Options: seed N, no-lease, "
       "apply-when-durable, one-entry-messages, window N, segment-bytes N, max-segments N, "
       "keep-entries N, snapshot-part-bytes N, founders N (the others join), replicas N, awake "
-      "(idle regions do not sleep), look-every SPAN (for violations), and "
+      "(idle regions do not sleep), probe (idle nodes test their disks), look-every SPAN (for "
+      "violations), and "
       "balance dead-after SPAN (the cluster puts itself in order)",
       [this](ScenarioWords& words) -> Result<ScenarioAction> {
         RUTILE_RETURN_IF_ERROR(NameNodes(words));
@@ -253,17 +257,18 @@ void ClusterLevel::AddSpaceVerbs() {
 }
 
 Result<ClusterLevel::Part> ClusterLevel::ReadPart(ScenarioWords& words) const {
-  for (const char* name : {"writer", "apply", "reader", "process"}) {
+  for (const char* name : {"writer", "apply", "reader", "control", "process"}) {
     if (!words.Peek().starts_with(std::string(name) + "(")) continue;
     RUTILE_ASSIGN_OR_RETURN(const std::size_t node, words.NodeIn(name));
     return Part(name, node);
   }
-  return words.Expected("writer(NODE), apply(NODE), reader(NODE) or process(NODE)");
+  return words.Expected("writer(NODE), apply(NODE), reader(NODE), control(NODE) or process(NODE)");
 }
 
 void ClusterLevel::AddPartVerbs() {
   for (const bool pause : {true, false}) {
-    AddVerb(pause ? "pause" : "resume", "writer(NODE) | apply(NODE) | reader(NODE) | process(NODE)",
+    AddVerb(pause ? "pause" : "resume",
+            "writer(NODE) | apply(NODE) | reader(NODE) | control(NODE) | process(NODE)",
             pause ? "one thread of the node, or all of them, stand still" : "undoes pause",
             [this, pause](ScenarioWords& words) -> Result<ScenarioAction> {
               RUTILE_ASSIGN_OR_RETURN(const Part part, ReadPart(words));
@@ -315,6 +320,8 @@ std::vector<std::string> ClusterLevel::conditions() const {
       "NODE.term|committed|applied|durable|last|base|match(NODE) OP VALUE   (of the users' region)",
       "NODE.segments OP VALUE   (files that the node's log is in)",
       "NODE.regions OP VALUE   (of users' keys)",
+      "NODE.leaders OP VALUE   (groups that it leads, placement's included)",
+      "NODE.conf-version OP VALUE   (of the users' region; each membership change raises it)",
       "NODE.snapshots OP VALUE   (replicas that one has brought, while no log is cut off)",
       "NODE.role OP \"TEXT\"",
       "leader NODE [of \"KEY\"] | no leader | leader but NODE | up NODE | down NODE",
@@ -342,6 +349,7 @@ Result<ScenarioField> ClusterLevel::CompileField(std::size_t node, const std::st
       {"durable", [](const Replica& s) { return s.durable.value(); }},
       {"last", [](const Replica& s) { return s.last.value(); }},
       {"base", [](const Replica& s) { return s.base.value(); }},
+      {"conf-version", [](const Replica& s) { return s.region.epoch.conf_version; }},
       {"role", [](const Replica& s) { return std::string(ToString(s.role)); }},
   };
   if (field == "segments") {
@@ -357,6 +365,13 @@ Result<ScenarioField> ClusterLevel::CompileField(std::size_t node, const std::st
   }
   if (field == "regions") {
     return ScenarioField([this, node]() -> ScenarioValue { return RegionsOn(node); });
+  }
+  if (field == "leaders") {
+    return ScenarioField([this, node]() -> ScenarioValue {
+      const auto statuses = StatusesOf(node);
+      return static_cast<std::uint64_t>(
+          std::ranges::count(statuses, raft::Role::kLeader, &Replica::role));
+    });
   }
   Get get;
   if (const auto it = kFields.find(field); it != kFields.end()) {
@@ -375,7 +390,7 @@ Result<ScenarioField> ClusterLevel::CompileField(std::size_t node, const std::st
   } else {
     return ScenarioWords::Mismatch(
         "a field (term, committed, applied, durable, last, base, segments, regions, snapshots, "
-        "role "
+        "leaders, conf-version, role "
         "or match(NODE))",
         field);
   }

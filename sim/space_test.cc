@@ -44,7 +44,18 @@ class SpaceTest : public ::testing::Test {
     }
     return 0;
   }
-  SimFileSystem& LeadersDisk() { return cluster_.machine(Leader()).disk(); }
+  void LeaveFree(std::size_t node, std::uint64_t bytes) {
+    SimFileSystem& disk = cluster_.machine(node).disk();
+    disk.SetCapacity(disk.used_bytes() + bytes);
+  }
+  void LeaveFreeEverywhere(std::uint64_t bytes) {
+    for (std::size_t node = 0; node < cluster_.size(); ++node) LeaveFree(node, bytes);
+  }
+  std::string Delete(const std::string& key) {
+    return Call<kv::Done>([&](kv::RawKv& raw, const auto& header, auto done) {
+      raw.Delete(header, {key}, std::move(done));
+    });
+  }
 
   // Runs `call(raw, header, done)` against the leader. Empty when it succeeds, else the error.
   template <class T, class F>
@@ -84,19 +95,15 @@ class SpaceTest : public ::testing::Test {
 };
 
 TEST_F(SpaceTest, GrowthIsRefusedAtOnceWhileAllElseGoesOn) {
-  SimFileSystem& disk = LeadersDisk();
-  disk.SetCapacity(disk.used_bytes() + kReserve - kReserve / 8);
-  world_.RunFor(Seconds(2));
+  LeaveFreeEverywhere(kReserve - kReserve / 8);
+  world_.RunFor(Seconds(5));
   const Duration asked = world_.Now();
   EXPECT_THAT(Put("k", "v"), HasSubstr("DiskFull: store"));
   EXPECT_THAT(Swap("before", false), HasSubstr("DiskFull"));
   EXPECT_LT(world_.Now() - asked, Milliseconds(1));
 
   EXPECT_EQ(Swap("before", true), "");
-  EXPECT_EQ(Call<kv::Done>([&](kv::RawKv& raw, const auto& header, auto done) {
-              raw.Delete(header, {"k"}, std::move(done));
-            }),
-            "");
+  EXPECT_EQ(Delete("k"), "");
   EXPECT_EQ(Call<kv::Done>([&](kv::RawKv& raw, const auto& header, auto done) {
               raw.DeleteRange(header, "a", "z", std::move(done));
             }),
@@ -111,18 +118,17 @@ TEST_F(SpaceTest, GrowthIsRefusedAtOnceWhileAllElseGoesOn) {
   EXPECT_THAT(status, HasSubstr("refuses_growth"));
 
   // Not yet: what is freed must be enough for more than a moment.
-  disk.SetCapacity(disk.used_bytes() + kReserve + kReserve / 8);
+  LeaveFreeEverywhere(kReserve + kReserve / 8);
   world_.RunFor(Seconds(2));
   EXPECT_THAT(Put("k", "v"), HasSubstr("DiskFull"));
-  disk.SetCapacity(disk.used_bytes() + 2 * kReserve);
-  world_.RunFor(Seconds(2));
+  LeaveFreeEverywhere(2 * kReserve);
+  world_.RunFor(Seconds(5));
   EXPECT_EQ(Put("k", "v"), "");
 }
 
 // Filled by its own writes, with nothing kept in reserve but the log's next segment.
 TEST_F(SpaceTest, ADiskThatIsFilledByWritesComesBack) {
-  SimFileSystem& disk = LeadersDisk();
-  disk.SetCapacity(disk.used_bytes() + kReserve + (1 << 18));
+  LeaveFreeEverywhere(kReserve + (1 << 18));
   std::string refused;
   int taken = 0;
   for (; taken < 5000 && refused.empty(); ++taken) {
@@ -131,14 +137,42 @@ TEST_F(SpaceTest, ADiskThatIsFilledByWritesComesBack) {
   }
   EXPECT_GT(taken, 100);
   EXPECT_THAT(refused, HasSubstr("DiskFull"));
+  world_.RunFor(Seconds(5));
   // What was acknowledged is there, and the leader leads.
   EXPECT_EQ(Call<std::optional<std::string>>([&](kv::RawKv& raw, const auto& header, auto done) {
               raw.Get(header, "key-" + std::to_string(taken - 2), std::move(done));
             }),
             "");
-  disk.SetCapacity(std::uint64_t{1} << 30);
-  world_.RunFor(Seconds(2));
+  LeaveFreeEverywhere(std::uint64_t{1} << 30);
+  world_.RunFor(Seconds(5));
   EXPECT_EQ(Put("k", "v"), "");
+}
+
+TEST_F(SpaceTest, WritesAreRefusedWhenOnlyAMinorityHasSpace) {
+  const std::size_t first = Leader();
+  LeaveFree(first, kReserve - kReserve / 8);
+  world_.RunFor(Seconds(5));
+  const std::size_t second = Leader();
+  ASSERT_NE(second, first);
+  EXPECT_EQ(Put("k", "v"), "");
+
+  LeaveFree(second, kReserve - kReserve / 8);
+  world_.RunFor(Seconds(5));
+  EXPECT_EQ(Leader(), 3 - first - second);
+  EXPECT_THAT(Put("k", "w"), HasSubstr("too few replicas of region 2 have disk space"));
+  EXPECT_EQ(Delete("k"), "");
+
+  LeaveFree(first, 2 * kReserve);
+  world_.RunFor(Seconds(5));
+  EXPECT_EQ(Put("k", "w"), "");
+}
+
+TEST_F(SpaceTest, AHibernatingLeaderMovesToTheFirstNodeThatHasSpaceAgain) {
+  LeaveFreeEverywhere(kReserve - kReserve / 8);
+  world_.RunFor(Seconds(20));
+  const std::size_t follower = (Leader() + 1) % 3;
+  LeaveFree(follower, 2 * kReserve);
+  EXPECT_TRUE(world_.RunUntil([&] { return Leader() == follower; }, Seconds(10)));
 }
 
 TEST_F(SpaceTest, AFullFollowerHoldsNobodyUp) {

@@ -43,11 +43,18 @@ void PrintMoves(const Json& cluster) {
     std::printf("- region %s (%s)%s%s: %s\n", move["region"].dump().c_str(),
                 FormatSize(move["bytes"]).c_str(), from.c_str(), to.c_str(),
                 move["why"].get<std::string>().c_str());
+    const std::string stuck = move.value("stuck", "");
+    if (!stuck.empty()) std::printf("  stuck: %s\n", stuck.c_str());
   }
 }
 
 void PrintStuck(const Json& nodes) {
   for (const Json& node : nodes) {
+    const std::string waits = node.value("removal_waits", "");
+    if (!waits.empty()) {
+      std::printf("\n%s is not removed yet: %s\n", node["name"].get<std::string>().c_str(),
+                  waits.c_str());
+    }
     const auto count = node["stuck_regions"].get<std::size_t>();
     if (count == 0) continue;
     std::printf("\n%zu regions do not leave %s:\n", count, node["name"].get<std::string>().c_str());
@@ -87,6 +94,7 @@ std::optional<NodeRest> FindRest(const std::string& cluster, const std::string& 
     for (const Json& stuck : node["stuck"]) {
       rest.stuck.push_back({.region = stuck["region"], .why = stuck["why"]});
     }
+    rest.removal_waits = node.value("removal_waits", "");
     return rest;
   }
   return std::nullopt;

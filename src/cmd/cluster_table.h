@@ -18,7 +18,8 @@ struct NodeRest {
     std::string why = {};
     friend bool operator==(const Stuck&, const Stuck&) = default;
   };
-  std::vector<Stuck> stuck = {};  // Regions that do not go, as far as they are listed.
+  std::vector<Stuck> stuck = {};   // Regions that do not go, as far as they are listed.
+  std::string removal_waits = {};  // Why a node without regions is not removed yet.
 };
 
 // By its name, address or store id. Nothing: there is no such node.

@@ -82,7 +82,7 @@ class Follower {
       if (flags_.wait_seconds && now - began_ >= Seconds(*flags_.wait_seconds)) {
         if (*flags_.wait_seconds == 0) return {};
         return Status(Code::kDeadlineExceeded,
-                      "it is not done yet, and goes on; see `rutile node list`");
+                      "it is not done yet, and goes on; see `rutile node list`" + Obstacle());
       }
       std::this_thread::sleep_for(kLookEvery);
     }
@@ -98,11 +98,23 @@ class Follower {
         std::printf("region %llu does not move: %s\n", static_cast<unsigned long long>(one.region),
                     one.why.c_str());
       }
+      std::fflush(stdout);
     }
+    removal_waits_ = rest.removal_waits;
     if (said_ && now - *said_ < kSayEvery) return;
     said_ = now;
     std::printf("%s: %s left%s\n", flags_.node.c_str(), left.c_str(), Pace(rest, now).c_str());
+    if (!removal_waits_.empty()) {
+      std::printf("%s is not removed yet: %s\n", flags_.node.c_str(), removal_waits_.c_str());
+    }
     std::fflush(stdout);
+  }
+
+  // Returns the last known reason for the delay, as the end of an error message.
+  std::string Obstacle() const {
+    if (stuck_.empty()) return removal_waits_.empty() ? "" : ": " + removal_waits_;
+    return ": region " + std::to_string(stuck_.front().region) + " does not move because " +
+           stuck_.front().why;
   }
 
   std::string Pace(const NodeRest& rest, Instant now) const {
@@ -123,6 +135,7 @@ class Follower {
   Instant heard_ = began_;
   std::deque<std::pair<Instant, std::uint64_t>> seen_;
   std::vector<NodeRest::Stuck> stuck_;
+  std::string removal_waits_;
   std::optional<Instant> said_;
 };
 

@@ -396,10 +396,12 @@ void Server::Parts::TakeNodes(const std::vector<placement::Member>& nodes) {
     MutexLock lock(nodes_mutex_);
     nodes_ = nodes;
   }
-  const Status saved = node::SaveKnownNodes(files_, {.nodes = nodes});
-  if (saved.ok()) return;
-  RUTILE_LOG(logger_, kWarn, "the node could not write down which others there are",
-             {"error", saved.ToString()});
+  threads_.background().Post([this, nodes] {
+    const Status saved = node::SaveKnownNodes(files_, {.nodes = nodes});
+    if (saved.ok()) return;
+    RUTILE_LOG(logger_, kWarn, "the node could not write down which others there are",
+               {"error", saved.ToString()});
+  });
 }
 
 void Server::Parts::LeaveForGood(const std::function<void()>& on_removed) {
@@ -573,8 +575,12 @@ Status Server::Parts::OpenNode(const Process& process) {
                [this](const wal::LogWriter::BatchReport& report) { log_metrics_.OnBatch(report); },
            .requests_so_far = [this] { return server_metrics_.requests(); },
            .on_nodes = [this](const std::vector<placement::Member>& nodes) { TakeNodes(nodes); },
-           .on_removed = [this, on_removed = process.on_removed] { LeaveForGood(on_removed); },
-           .process_status = [this] { return DescribeProcess(); }}));
+           .on_removed =
+               [this, on_removed = process.on_removed] {
+                 threads_.background().Post([this, on_removed] { LeaveForGood(on_removed); });
+               },
+           .process_status = [this] { return DescribeProcess(); },
+           .probe_files = &files_}));
   return {};
 }
 
@@ -688,7 +694,7 @@ std::shared_ptr<client::RegionCalls> Server::Parts::NewRegionCalls() {
   const client::RawClientOptions options{
       .endpoints = NodeAddresses(), .timeout = kSplitTime, .api = identity_.api};
   return std::make_shared<client::RegionCalls>(options, ClientConnect(), clock_,
-                                               threads_.background());
+                                               threads_.control());
 }
 
 void Server::Parts::StartGarbageKeeper() {

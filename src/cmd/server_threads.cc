@@ -61,7 +61,9 @@ store::Store::Executors ServerThreads::StartForStore(std::size_t log_streams) {
           .log = PointersTo<Executor>(log_),
           .background = &background_,
           .reads = &reads_,
-          .queries = PointersTo<Executor>(queries_)};
+          .queries = PointersTo<Executor>(queries_),
+          .control = &control_,
+          .disk = &disk_};
 }
 
 void ServerThreads::Shutdown() {
@@ -69,6 +71,8 @@ void ServerThreads::Shutdown() {
   for (const auto& executor : log_) executor->Shutdown();
   apply_.Shutdown();
   background_.Shutdown();
+  control_.Shutdown();
+  disk_.Shutdown();
   reads_.Shutdown();
   for (const auto& executor : queries_) executor->Shutdown();
   for (const auto& loop : region_loops_) loop->Shutdown();

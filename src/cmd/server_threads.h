@@ -34,6 +34,8 @@ class ServerThreads {
   posix::EventLoop& region_loop() { return *region_loops_.front(); }
   posix::EventLoop& bulk_loop() { return bulk_loop_; }
   Executor& background() { return background_; }
+  // Tasks on the control thread must never use the engine or a file.
+  Executor& control() { return control_; }
   Executor& imports() { return *queries_.back(); }
   // Applies changed settings, certificates and keys.
   posix::ThreadExecutor& operations() { return operations_; }
@@ -48,6 +50,8 @@ class ServerThreads {
   Threads log_;
   posix::ThreadExecutor apply_{"apply"};
   posix::ThreadExecutor background_;
+  posix::ThreadExecutor control_{"control"};
+  posix::ThreadExecutor disk_{"disk"};
   posix::ThreadExecutor reads_{"reads"};
   Threads queries_;
   posix::ThreadExecutor operations_{"operator"};

@@ -22,6 +22,12 @@ class FullDiskTest : public testing::TxnStores {
   FullDiskTest() { options_.disk_reserve_bytes = kReserve; }
 
   void LeaveFree(std::uint64_t bytes) {
+    // The followers have even less space, or the leader would hand over to one of them.
+    for (std::size_t i = 0; i < kStores; ++i) {
+      auto& other = processes_[i].machine->disk();
+      if (i != leader_) other.SetCapacity(other.used_bytes() + kReserve / 4);
+    }
+    world_.RunFor(Seconds(3));
     auto& disk = processes_[leader_].machine->disk();
     disk.SetCapacity(disk.used_bytes() + bytes);
     world_.RunFor(Seconds(2));

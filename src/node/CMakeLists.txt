@@ -4,10 +4,12 @@ rutile_library(node
   SOURCES balancer.cc cluster_json.cc cluster_spec.cc drawn_cluster.cc identity.cc known_nodes.cc
           leader_handover.cc load_watch.cc node.cc placement_group.cc region_order.cc region_splitter.cc
           hot_ranges.cc merge_message.cc region_merger.cc status_json.cc
+          move_history.cc peer_disks.cc stuck_operations.cc
   DEPS base codec env raft wal engine store kv placement
   LIBS nlohmann_json::nlohmann_json)
 
 rutile_test(node
   SOURCES cluster_spec_test.cc identity_test.cc known_nodes_test.cc leader_handover_test.cc load_watch_test.cc
           hot_ranges_test.cc merge_message_test.cc placement_group_test.cc region_order_test.cc
+          leader_tenure_test.cc move_history_test.cc stuck_operations_test.cc
   DEPS base codec env node placement store)

@@ -9,6 +9,7 @@
 
 #include "base/probe.h"
 #include "node/placement_group.h"
+#include "node/stuck_operations.h"
 #include "placement/scheduling_rules.h"
 
 namespace rutile::node {
@@ -104,6 +105,9 @@ void Balancer::Start() {
 void Balancer::OnOrder(std::string_view payload) {
   const std::optional<RegionOrder> order = DecodeRegionOrder(payload);
   if (!order) return;
+  // Every node has a replica of placement's group, and so knows its term.
+  const std::optional<store::GateState> group = parts_.store.Gate(store::kPlacementRegion);
+  if (group && order->placement_term != Term() && order->placement_term < group->term) return;
   const std::optional<store::GateState> gate = parts_.store.Gate(order->region);
   if (!gate || !gate->is_leader || gate->region->epoch != order->epoch) return;
   if (order->leader != PeerId()) parts_.transfer_leadership(order->region, order->leader);
@@ -130,6 +134,7 @@ void Balancer::HandOverNow() {
 
 void Balancer::Look() {
   Tend();
+  tenure_.SkipTo(parts_.clock.Now());
   const bool has_work = may_go_on_ || !parts_.placement.View()->moves.empty();
   const bool is_busy = has_work && parts_.placement.IsLeader();
   parts_.executor.PostAfter(is_busy ? kLookAtMovesEvery : kLookEvery, [this] { Look(); });
@@ -138,19 +143,20 @@ void Balancer::Look() {
 void Balancer::Tend() {
   const placement::StoreState own = parts_.placement.View()->StateOf(parts_.placement.self());
   if (!Serves(own)) HandOverNow();
-  if (!parts_.placement.IsLeader()) {
-    led_since_ = {};
-    empty_since_.clear();
-    return;
-  }
   const Instant now = parts_.clock.Now();
-  if (led_since_ == Instant()) led_since_ = now;
+  const std::optional<store::GateState> gate = parts_.store.Gate(store::kPlacementRegion);
+  const bool leads = gate && gate->is_leader;
+  if (tenure_.Observe(leads ? gate->term : Term(), now)) {
+    empty_since_.clear();
+    ReportStuck({});
+  }
   const std::shared_ptr<const placement::State> state = parts_.placement.View();
-  if (state->cluster_version < placement::cluster_version::kMoves) return;
+  history_.Observe(
+      state->moves, [this](RegionId region) { return parts_.placement.FindRoute(region); }, now);
+  if (!leads || state->cluster_version < placement::cluster_version::kMoves) return;
   GoOn(*state);
   TendPlacement();
-  if (now - led_since_ < std::min(kGetToKnow, options_.dead_after)) return;
-  if (!IsPlanDue(*state, now)) return;
+  if (!KnowsAllStores() || !IsPlanDue(*state, now)) return;
   planned_ = now;
   Plan(*state);
   took_to_plan_ = parts_.clock.Now() - now;
@@ -166,6 +172,10 @@ bool Balancer::IsPlanDue(const placement::State& state, Instant now) {
   may_go_on_ = may_go_on_ || state.moves.size() < moves_ || changing > changing_;
   moves_ = state.moves.size();
   changing_ = changing;
+  // A problem is withdrawn by a plan, and should be soon after its cause has gone.
+  if (stuck_ > 0 && unsettled_orders_ == 0)
+    return now - planned_ >= kRestAfterPlan * took_to_plan_ &&
+           (may_go_on_ || now - planned_ >= kLookEvery);
   // The next plan must count what the last one has ordered.
   if (unsettled_orders_ > 0 || (!may_go_on_ && !is_merging_)) {
     return now - planned_ >=
@@ -178,29 +188,46 @@ bool Balancer::IsPlanDue(const placement::State& state, Instant now) {
 
 Duration Balancer::SilenceOf(const placement::StoreStatus& store) const {
   // Who was not heard of since this node began was silent for at least as long as it leads.
-  return store.silent_for.value_or(parts_.clock.Now() - led_since_);
+  return store.silent_for.value_or(tenure_.length());
+}
+
+bool Balancer::KnowsAllStores() const {
+  return tenure_.length() >= std::min(kGetToKnow, options_.dead_after);
+}
+
+bool Balancer::IsDead(const placement::StoreStatus& store) const {
+  return KnowsAllStores() && SilenceOf(store) > options_.dead_after;
+}
+
+void Balancer::Execute(const placement::Command& command) {
+  // If it fails, the next look decides again.
+  parts_.placement.ExecuteInTerm(tenure_.term(), command, [](const Result<std::string>&) {});
 }
 
 void Balancer::GoOn(const placement::State& state) {
   NodesToUse nodes;
+  accept_order_terms_.clear();
   for (const placement::StoreStatus& store : parts_.placement.Stores()) {
+    if (store.news.accepts_order_terms) accept_order_terms_.insert(store.info.id);
+    if (store.news.disk != store::DiskCondition::kHealthy) continue;
     if (Serves(store.state) && SilenceOf(store) <= kSilence) nodes.live.insert(store.info.id);
     const bool stays = store.state != placement::StoreState::kLeaving;
-    if (stays && SilenceOf(store) <= options_.dead_after) nodes.kept.insert(store.info.id);
+    if (stays && !IsDead(store)) nodes.kept.insert(store.info.id);
   }
   for (const auto& [region, move] : state.moves) {
     const std::optional<Route> route = parts_.placement.FindRoute(region);
     // Without a route it was merged into another.
-    bool is_done = !route && parts_.clock.Now() - led_since_ > kGetToKnow;
+    bool is_done = !route && tenure_.length() > kGetToKnow;
     if (const auto order = route ? NextStep(*route, move, nodes, &is_done) : std::nullopt) {
       Send(*route, *order);
     } else if (is_done) {
-      parts_.placement.Execute(placement::EndMove{region}, [](const Result<std::string>&) {});
+      Execute(placement::EndMove{region});
     }
   }
 }
 
-void Balancer::Send(const Route& route, const RegionOrder& order) {
+void Balancer::Send(const Route& route, RegionOrder order) {
+  if (accept_order_terms_.contains(route.leader->store)) order.placement_term = tenure_.term();
   const std::string payload = Encode(order);
   if (route.leader->store == parts_.placement.self()) return OnOrder(payload);
   parts_.store.SendDatagram(route.leader->store, {.channel = kChannel, .payload = payload});
@@ -210,7 +237,7 @@ void Balancer::Send(const Route& route, const RegionOrder& order) {
 
 void Balancer::TendPlacement() {
   const std::optional<store::GateState> gate = parts_.store.Gate(store::kPlacementRegion);
-  if (changes_placement_ || !gate || !gate->is_leader) return;
+  if (changes_placement_ || !gate || !gate->is_leader || gate->term != tenure_.term()) return;
   std::vector<GroupNode> nodes;
   for (const placement::StoreStatus& store : parts_.placement.Stores()) {
     using State = GroupNode::State;
@@ -218,13 +245,15 @@ void Balancer::TendPlacement() {
     const bool leaves = store.state == placement::StoreState::kLeaving;
     // The group must not shrink just before the replacement for one of its voters starts.
     const bool is_starting = store.state == placement::StoreState::kFilling && !store.silent_for;
+    const bool is_dead = (IsDead(store) && !(is_starting && silent > kSilence)) ||
+                         HasFailedDisk(store, options_.dead_after);
     nodes.push_back({.store = store.info.id,
-                     .state = leaves                             ? State::kLeaving
-                              : is_starting && silent > kSilence ? State::kSilent
-                              : silent > options_.dead_after     ? State::kDead
-                              : silent > kSilence                ? State::kSilent
-                                                                 : State::kUp,
-                     .zone = store.news.zone});
+                     .state = leaves              ? State::kLeaving
+                              : is_dead           ? State::kDead
+                              : silent > kSilence ? State::kSilent
+                                                  : State::kUp,
+                     .zone = store.news.zone,
+                     .has_unhealthy_disk = store.news.disk != store::DiskCondition::kHealthy});
   }
   std::optional<GroupStep> step = NextGroupStep(*gate->region, gate->self, nodes);
   if (!step) return;
@@ -235,12 +264,14 @@ void Balancer::TendPlacement() {
   if (step->steps.front().kind != StepKind::kAddLearner) {
     return ChangePlacement(std::move(step->steps));
   }
-  parts_.placement.NewIds(
-      1, [this, steps = std::move(step->steps)](const Result<std::uint64_t>& id) mutable {
-        if (!id.ok()) return parts_.executor.Post([this] { changes_placement_ = false; });
-        steps.front().peer.id = PeerId(id.value());
-        ChangePlacement(std::move(steps));
-      });
+  parts_.placement.NewIds(1, [this, term = gate->term, steps = std::move(step->steps)](
+                                 const Result<std::uint64_t>& id) mutable {
+    const std::optional<store::GateState> now = parts_.store.Gate(store::kPlacementRegion);
+    if (!id.ok() || !now || now->term != term)
+      return parts_.executor.Post([this] { changes_placement_ = false; });
+    steps.front().peer.id = PeerId(id.value());
+    ChangePlacement(std::move(steps));
+  });
 }
 
 void Balancer::ChangePlacement(std::vector<store::MemberStep> steps) {
@@ -257,7 +288,8 @@ bool Balancer::IsKnownToBeEmpty(const placement::StoreStatus& store, const Drawn
   const Instant now = parts_.clock.Now();
   const Instant since = empty_since_.try_emplace(store.info.id, now).first->second;
   const bool is_gone = SilenceOf(store) > std::min(kSilence, options_.dead_after);
-  if (!is_gone && store.news.replicas.value_or(0) > 0) return false;
+  // A store with a blocked disk cannot delete the replicas that it has been told to give up.
+  if (!is_gone && !IsBlocked(store.news.disk) && store.news.replicas.value_or(0) > 0) return false;
   return std::ranges::all_of(drawn.regions,
                              [&](const Route& route) { return route.at >= since + kOutOfDate; });
 }
@@ -279,9 +311,8 @@ void Balancer::LetGo(const DrawnCluster& drawn) {
     if (!IsKnownToBeEmpty(store, drawn)) continue;
     RUTILE_LOG(parts_.logger, kInfo, "a node has nothing left and is removed",
                {"node", store.info.name}, {"store", ToString(store.info.id)});
-    parts_.placement.Execute(
-        placement::SetStoreState{.store = store.info.id, .state = placement::StoreState::kGone},
-        [](const Result<std::string>&) {});
+    Execute(
+        placement::SetStoreState{.store = store.info.id, .state = placement::StoreState::kGone});
   }
 }
 
@@ -296,8 +327,7 @@ void Balancer::Welcome(const DrawnCluster& drawn) {
     const bool is_filled = drawn.regions.size() < kFewRegions ||
                            static_cast<double>(drawn.shares[i].mib) >= kEnough * share;
     if (drawn.stores[i].state != placement::StoreState::kFilling || !is_filled) continue;
-    parts_.placement.Execute(placement::SetStoreState{.store = drawn.stores[i].info.id},
-                             [](const Result<std::string>&) {});
+    Execute(placement::SetStoreState{.store = drawn.stores[i].info.id});
   }
 }
 
@@ -328,17 +358,45 @@ void Balancer::BeginMove(const Order& order, const DrawnCluster& drawn) {
              {"from_store", ToString(move.from)}, {"to_store", ToString(move.to)});
   may_go_on_ = true;
   ++unsettled_orders_;
-  parts_.placement.Execute(placement::BeginMove{.region = region, .move = move},
-                           [this](const Result<std::string>&) {
-                             parts_.executor.Post([this] { --unsettled_orders_; });
-                           });
+  parts_.placement.ExecuteInTerm(tenure_.term(),
+                                 placement::BeginMove{.region = region, .move = move},
+                                 [this](const Result<std::string>&) {
+                                   parts_.executor.Post([this] { --unsettled_orders_; });
+                                 });
+}
+
+void Balancer::RemoveOrphanedLearners(DrawnCluster* drawn) {
+  for (std::size_t i = 0; i < drawn->regions.size(); ++i) {
+    Picture::Region& region = drawn->picture.regions[i];
+    if (region.is_changing || region.count == region.voters) continue;
+    const Route& route = drawn->regions[i];
+    const std::optional<PeerId> orphan = history_.FindOrphan(route.region);
+    if (!orphan) continue;
+    RUTILE_LOG(parts_.logger, kInfo, "removing a learner that a replica move has left behind",
+               {"region", ToString(route.region.id)}, {"peer", ToString(*orphan)});
+    Send(route, {.region = route.region.id,
+                 .epoch = route.region.epoch,
+                 .steps = {{StepKind::kRemove, {.id = *orphan}}}});
+    region.is_changing = true;  // The planner must not count on that learner.
+  }
+}
+
+void Balancer::ReportStuck(std::vector<Problem> problems) {
+  const auto key = [](std::size_t i) { return "stuck operation " + std::to_string(i); };
+  for (std::size_t i = problems.size(); i < stuck_; ++i) parts_.problems.Clear(key(i));
+  stuck_ = problems.size();
+  for (std::size_t i = 0; i < stuck_; ++i) parts_.problems.Set(key(i), std::move(problems[i]));
 }
 
 void Balancer::Plan(const placement::State& state) {
   may_go_on_ = false;
   if (state.replicas == 0) return;  // Nobody has said it yet.
   DrawnCluster drawn = DrawCluster(parts_.placement, options_.dead_after,
-                                   /*at_least=*/parts_.clock.Now() - led_since_);
+                                   /*at_least=*/tenure_.length());
+  drawn.move_ages = history_.Ages(parts_.clock.Now());
+  const bool has_operations = !drawn.under_way.empty() || !state.store_states.empty();
+  ReportStuck(has_operations ? StuckOperations(drawn).Problems() : std::vector<Problem>());
+  RemoveOrphanedLearners(&drawn);
   Mark(&drawn);
   LetGo(drawn);
   Welcome(drawn);

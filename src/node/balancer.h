@@ -2,16 +2,20 @@
 
 #include <functional>
 #include <map>
+#include <set>
 #include <string_view>
 #include <utility>
 #include <vector>
 
 #include "base/ids.h"
 #include "base/log.h"
+#include "base/problem.h"
 #include "base/time.h"
 #include "env/env.h"
 #include "node/drawn_cluster.h"
 #include "node/leader_handover.h"
+#include "node/leader_tenure.h"
+#include "node/move_history.h"
 #include "node/region_merger.h"
 #include "node/region_order.h"
 #include "placement/placement.h"
@@ -25,7 +29,10 @@ namespace rutile::node {
 // What was begun is in placement's replicated state and in the members of regions, so the next
 // leader goes on with it.
 //
-// Start(), OnOrder() and HandOver() from any thread; all else runs on the executor.
+// Its orders and placement commands are valid only in the term in which it has decided on them.
+//
+// Start(), OnOrder(), HandOver() and moves() from any thread; all else runs on the executor, and
+// nothing blocks.
 class Balancer {
  public:
   struct Options {
@@ -42,6 +49,7 @@ class Balancer {
     Executor& executor;
     const Clock& clock;
     Logger& logger;
+    ProblemRegistry& problems;
   };
   // All outlive it and what it has begun.
   Balancer(const Options& options, Parts parts) : options_(options), parts_(std::move(parts)) {}
@@ -51,6 +59,7 @@ class Balancer {
   void OnOrder(std::string_view payload);
   // From now on this node hands to others what it leads, as soon as they can take it.
   void HandOver();
+  const MoveHistory& moves() const { return history_; }
   // On the executor.
   void SetOptions(const Options& options, std::uint64_t region_bytes) {
     options_ = options;
@@ -66,8 +75,16 @@ class Balancer {
   void HandOverNow();
   // How long a node was silent, as far as can be known here.
   Duration SilenceOf(const placement::StoreStatus& store) const;
+  // Returns whether this node has led for long enough to have heard from every running store.
+  bool KnowsAllStores() const;
+  bool IsDead(const placement::StoreStatus& store) const;
+  // Proposes a command that is void unless this node still leads in the term of its tenure.
+  void Execute(const placement::Command& command);
+  void RemoveOrphanedLearners(DrawnCluster* drawn);
+  // Replaces the problems that the last call has reported.
+  void ReportStuck(std::vector<Problem> problems);
   void GoOn(const placement::State& state);
-  void Send(const placement::Route& route, const RegionOrder& order);
+  void Send(const placement::Route& route, RegionOrder order);
   // Of placement's group, one step after the other.
   void TendPlacement();
   void ChangePlacement(std::vector<store::MemberStep> steps);
@@ -87,7 +104,10 @@ class Balancer {
 
   Options options_;
   Parts parts_;
-  Instant led_since_ = {};
+  LeaderTenure tenure_;
+  MoveHistory history_;
+  std::size_t stuck_ = 0;                 // The number of problems that are reported.
+  std::set<StoreId> accept_order_terms_;  // See NodeNews::accepts_order_terms.
   Instant planned_ = {};
   std::size_t moves_ = 0;             // Under way when it was last looked.
   std::size_t changing_ = 0;          // Nodes that filled or left then.

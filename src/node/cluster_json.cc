@@ -10,6 +10,7 @@
 
 #include "base/json.h"
 #include "node/load_watch.h"
+#include "node/stuck_operations.h"
 
 namespace rutile::node {
 namespace {
@@ -92,31 +93,20 @@ class Description {
     return silent;
   }
 
-  // Why the replica stays, if it is not on its way and not about to be.
-  std::string WhyStuck(std::uint32_t place) const {
-    const Picture::Region& region = drawn_.picture.regions[place];
-    switch (planner_.DelayOf(place)) {
-      case Planner::Delay::kUnderWay:
-      case Planner::Delay::kTurn: return {};
-      case Planner::Delay::kNoQuorum:
-        return "a majority of its replicas does not answer: start " + NamesOf(SilentOf(region));
-      case Planner::Delay::kChanging:
-        return "it has no leader at the moment, or its members are being changed";
-      case Planner::Delay::kNoPlace:
-        return "no other node can take it: each has a replica already, or is silent, leaving, "
-               "draining or more than 85 % full";
-    }
-    return {};
-  }
-
   void Count(std::uint32_t place) {
     const Picture::Region& region = drawn_.picture.regions[place];
     const std::uint64_t id = drawn_.regions[place].region.id.value();
     for (const Picture::StoreIndex store : region.replicas()) {
       const State state = drawn_.picture.stores[store].state;
       const bool is_to_go = drawn_.stores[store].state == StoreState::kLeaving;
-      if (!is_to_go && state != State::kDead) continue;
-      const std::string why = WhyStuck(place);
+      const bool is_drained = drawn_.stores[store].state == StoreState::kDraining &&
+                              store == region.leading() && drawn_.regions[place].leader;
+      std::string why;
+      if (is_to_go || state == State::kDead) {
+        why = operations_.WhyReplicaStays(place);
+      } else if (is_drained) {
+        why = operations_.WhyLeaderStays(place);
+      }
       if (why.empty()) continue;
       Stuck& stuck = stuck_[store];
       ++stuck.regions;
@@ -158,6 +148,11 @@ class Description {
     json["read_p99_seconds"] = MicrosToSeconds(store.news.load.read_p99_us);
     json["stuck_regions"] = stuck_[i].regions;
     json["stuck"] = stuck_[i].why;
+    json["disk"] = ToString(store.news.disk);
+    if (store.state == StoreState::kLeaving && share.regions == 0) {
+      json["removal_waits"] = operations_.WhyEmptyNodeStays(
+          static_cast<Picture::StoreIndex>(i), json["is_placement_member"].get<bool>());
+    }
     return json;
   }
 
@@ -170,6 +165,8 @@ class Description {
       why = NameOf(order.from) + " is dead";
     } else if (drawn_.stores[order.from].state == StoreState::kLeaving) {
       why = NameOf(order.from) + " leaves";
+    } else if (HasFailedDisk(drawn_.stores[order.from], dead_after_)) {
+      why = "the disk of " + NameOf(order.from) + " has been blocked for too long";
     } else if (order.kind == Order::Kind::kRemove) {
       why = "the region has too many replicas";
     }
@@ -180,7 +177,8 @@ class Description {
             {"bytes", drawn_.picture.regions[order.region].size_mib * kMib},
             {"from", name(order.from)},
             {"to", name(order.to)},
-            {"why", why}};
+            {"why", why},
+            {"stuck", operations_.WhyMoveIsStuck(order)}};
   }
 
   void Problem(std::string what, std::string what_to_do) {
@@ -239,6 +237,7 @@ class Description {
   const DrawnCluster& drawn_;
   const Duration dead_after_;
   const Planner planner_;
+  const StuckOperations operations_{drawn_};
   const std::vector<placement::Member> members_ = placement_.members();
   std::vector<Stuck> stuck_;  // In the order of stores.
   std::vector<std::uint64_t> without_quorum_;

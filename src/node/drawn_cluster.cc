@@ -30,12 +30,18 @@ void DrawStores(Duration dead_after, Duration at_least, DrawnCluster* drawn) {
     const Duration silent = status.silent_for.value_or(at_least);
     const auto zone = zones.try_emplace(status.news.zone, static_cast<std::uint16_t>(zones.size()));
     drawn->places[status.info.id] = static_cast<Picture::StoreIndex>(drawn->picture.stores.size());
+    const bool has_unhealthy_disk = status.news.disk != store::DiskCondition::kHealthy;
     drawn->picture.stores.push_back({.state = StateOf(status, silent > dead_after),
                                      .is_silent = silent > kSilence,
                                      .is_slow = status.news.is_slow,
+                                     .has_unhealthy_disk = has_unhealthy_disk,
                                      .zone = zone.first->second,
                                      .capacity_mib = status.news.free_mib,
                                      .free_mib = status.news.free_mib});
+    Picture::Store& added = drawn->picture.stores.back();
+    if (added.state != Picture::Store::State::kDead && HasFailedDisk(status, dead_after)) {
+      added.state = Picture::Store::State::kLeaving;
+    }
     if (status.news.zone.empty() && silent <= dead_after) drawn->picture.has_zones = false;
   }
 }
@@ -94,6 +100,11 @@ void CountShares(DrawnCluster* drawn) {
 }
 
 }  // namespace
+
+bool HasFailedDisk(const placement::StoreStatus& store, Duration dead_after) {
+  return IsBlocked(store.news.disk) &&
+         store.news.disk_blocked_seconds > static_cast<std::uint64_t>(dead_after / Seconds(1));
+}
 
 DrawnCluster DrawCluster(const placement::Placement& placement, Duration dead_after,
                          Duration at_least) {

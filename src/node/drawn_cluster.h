@@ -30,8 +30,13 @@ struct DrawnCluster {
   std::vector<Share> shares = {};
   std::vector<placement::Route> regions = {};
   std::map<StoreId, placement::Picture::StoreIndex> places = {};
-  bool has_all_keys = false;  // The regions have them between them.
+  bool has_all_keys = false;                    // The regions have them between them.
+  std::map<RegionId, Duration> move_ages = {};  // The caller fills this from its MoveHistory.
 };
+
+// Returns whether the store's disk has been blocked for so long that its replicas are replaced like
+// those of a dead store.
+bool HasFailedDisk(const placement::StoreStatus& store, Duration dead_after);
 
 // A node that was silent for `dead_after` is dead. Who has not been heard of at all was silent for
 // `at_least`.

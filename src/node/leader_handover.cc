@@ -1,6 +1,7 @@
 #include "node/leader_handover.h"
 
 #include <cstddef>
+#include <utility>
 
 namespace rutile::node {
 namespace {
@@ -18,11 +19,19 @@ std::vector<Handover> LeaderHandover::Next(StoreId self, const std::vector<store
                                            const std::vector<placement::StoreStatus>& stores,
                                            Instant now) {
   std::map<StoreId, std::size_t> given;  // To those who may lead.
+  store::DiskCondition own_disk = store::DiskCondition::kHealthy;
   for (const placement::StoreStatus& store : stores) {
+    if (store.info.id == self) own_disk = store.news.disk;
+  }
+  std::map<StoreId, store::DiskCondition> disks;
+  for (const placement::StoreStatus& store : stores) {
+    if (!CanTakeLeadership(store.news.disk, own_disk)) continue;
+    disks[store.info.id] = store.news.disk;
     const bool is_up = store.silent_for && *store.silent_for <= kMissed && !store.news.is_stopping;
     if (is_up && Serves(store.state) && store.info.id != self) given[store.info.id] = 0;
   }
   std::erase_if(begun_, [now](const auto& begun) { return now - begun.second > kPatience; });
+  const auto rank = [&](StoreId store) { return std::pair(disks[store], given[store]); };
   std::vector<Handover> handovers;
   for (const store::GateState& gate : gates) {
     if (!gate.is_leader || begun_.contains(gate.region->id)) continue;
@@ -30,7 +39,7 @@ std::vector<Handover> LeaderHandover::Next(StoreId self, const std::vector<store
     const store::Peer* best = nullptr;
     for (const store::Peer& peer : gate.region->peers) {
       if (peer.role != store::PeerRole::kVoter || !given.contains(peer.store)) continue;
-      if (best == nullptr || given[peer.store] < given[best->store]) best = &peer;
+      if (best == nullptr || rank(peer.store) < rank(best->store)) best = &peer;
     }
     if (best == nullptr) continue;
     ++given[best->store];

@@ -54,6 +54,20 @@ TEST_F(LeaderHandoverTest, WhoIsSilentOrLeadsNothingEitherGetsNone) {
   EXPECT_EQ(GivenTo(5, Next()), 3);
 }
 
+TEST_F(LeaderHandoverTest, AStoreWithAnUnhealthyDiskGetsNone) {
+  Begin(/*stores=*/4, /*regions=*/3);
+  stores_[1].news.disk = store::DiskCondition::kAlmostFull;
+  stores_[2].news.disk = store::DiskCondition::kStalled;
+  EXPECT_EQ(GivenTo(4, Next()), 3);
+}
+
+TEST_F(LeaderHandoverTest, AFullStoreHandsOverToTheBestOfTheOtherFullStores) {
+  Begin(/*stores=*/3, /*regions=*/3);
+  stores_[0].news.disk = stores_[1].news.disk = store::DiskCondition::kFull;
+  stores_[2].news.disk = store::DiskCondition::kAlmostFull;
+  EXPECT_EQ(GivenTo(3, Next()), 3);
+}
+
 TEST_F(LeaderHandoverTest, WhatNobodyElseCanLeadStays) {
   Begin(/*stores=*/2, /*regions=*/1);
   stores_[1].silent_for.reset();

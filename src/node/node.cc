@@ -7,6 +7,7 @@
 #include "node/cluster_json.h"
 #include "node/status_json.h"
 #include "placement/keyspace_gc.h"
+#include "store/disk_monitor.h"
 
 namespace rutile::node {
 
@@ -30,13 +31,28 @@ class LentMachine final : public store::StateMachine {
   const std::shared_ptr<placement::StateMachine> machine_;
 };
 
+constexpr Duration kPeerDisksInterval = Milliseconds(250);
+
+// A full disk is reported from the DiskGuard, also when the engine is blocked by it.
+std::vector<Problem> DiskStallProblems(const store::DiskMonitor& disk, const std::string& node) {
+  const std::string activity = disk.stall().activity;
+  if (disk.condition() != store::DiskCondition::kStalled || activity.empty()) return {};
+  return {{.kind = "disk_stalled",
+           .severity = Problem::Severity::kNotReady,
+           .what = "the disk of node " + node + " is stalled (" + activity + " was blocked)",
+           .action = "check the device and the kernel log; other nodes lead until it recovers"}};
+}
+
 }  // namespace
 
 Node::Node(Options options, const Environment& environment)
     : options_(std::move(options)),
       clock_(environment.clock),
       cluster_clock_(environment.clock),
-      executor_(*environment.executors.background),
+      background_(*environment.executors.background),
+      control_(environment.executors.control != nullptr ? *environment.executors.control
+                                                        : background_),
+      requests_(environment.requests),
       started_(environment.clock.Now()),
       dead_after_(options_.balance.dead_after),
       process_status_(environment.process_status) {}
@@ -118,7 +134,8 @@ Result<std::unique_ptr<Node>> Node::Open(Options options, Environment environmen
            .has_node_leases =
                [state = node->placement_state_] {
                  return state->View()->cluster_version >= placement::cluster_version::kManyRegions;
-               }},
+               },
+           .check_quorum_space = std::bind_front(&PeerDisks::CheckQuorumSpace, &node->peer_disks_)},
           {.clock = environment.clock,
            .random = environment.random,
            .files = environment.files,
@@ -126,7 +143,8 @@ Result<std::unique_ptr<Node>> Node::Open(Options options, Environment environmen
            .engine = *node->engine_,
            .executors = environment.executors,
            .logger = environment.logger,
-           .data_watcher = node->garbage_filter_.get()},
+           .data_watcher = node->garbage_filter_.get(),
+           .probe_files = environment.probe_files},
           std::move(opened), initial, node->ObserverOf(environment)));
   node->raw_ =
       std::make_unique<kv::RawKv>(*node->store_, node->cluster_clock_, own.raw, own.identity.api);
@@ -146,8 +164,7 @@ Result<std::unique_ptr<Node>> Node::Open(Options options, Environment environmen
                                     .on_nodes = std::move(environment.on_nodes),
                                     .on_removed = std::move(environment.on_removed)},
       *node->store_, *node->placement_state_, node->cluster_clock_,
-      placement::Placement::Executors{.reports = *environment.executors.background,
-                                      .requests = environment.requests});
+      placement::Placement::Executors{.reports = node->control_, .requests = environment.requests});
   node->OpenServices(environment);
   node->OpenUpkeep(environment);
   return node;
@@ -165,7 +182,7 @@ void Node::OpenServices(const Environment& environment) {
       kv::RawCuts::Parts{.store = *store_,
                          .engine = *engine_,
                          .writes = raw_->hold(),
-                         .executor = reads != nullptr ? *reads : executor_,
+                         .executor = reads != nullptr ? *reads : background_,
                          .clock = cluster_clock_});
   // No process of this node asks a thousand times a millisecond, all its life long.
   constexpr int kIdsBits = 10;
@@ -185,7 +202,7 @@ void Node::OpenServices(const Environment& environment) {
             store_->SendDatagram(to, {.channel = placement::TimestampRelay::kChannel,
                                       .payload = std::move(payload)});
           },
-      .executor = *environment.executors.background,
+      .executor = control_,
       .first_id = environment.clock.WallMillis() << kIdsBits});
   txn_ = std::make_unique<kv::TxnKv>(
       *store_, environment.requests, options_.txn, [this](kv::TimestampDone done) {
@@ -197,19 +214,22 @@ void Node::OpenServices(const Environment& environment) {
 }
 
 void Node::OpenUpkeep(const Environment& environment) {
-  splitter_ = std::make_unique<RegionSplitter>(
-      options_.split, RegionSplitter::Parts{.store = *store_,
-                                            .engine = *engine_,
-                                            .scheduler = txn_->scheduler(),
-                                            .placement = *placement_,
-                                            .executor = *environment.executors.background,
-                                            .clock = environment.clock});
+  splitter_ = std::make_unique<RegionSplitter>(options_.split,
+                                               RegionSplitter::Parts{.store = *store_,
+                                                                     .engine = *engine_,
+                                                                     .scheduler = txn_->scheduler(),
+                                                                     .placement = *placement_,
+                                                                     .executor = background_,
+                                                                     .clock = environment.clock});
   merger_ = std::make_shared<RegionMerger>(RegionMerger::Parts{.store = *store_,
                                                                .engine = *engine_,
                                                                .scheduler = txn_->scheduler(),
                                                                .placement = *placement_,
-                                                               .executor = executor_,
-                                                               .clock = clock_});
+                                                               .disks = peer_disks_,
+                                                               .executor = control_,
+                                                               .background = background_,
+                                                               .clock = clock_,
+                                                               .problems = problems_});
   balancer_ = std::make_unique<Balancer>(
       options_.balance,
       Balancer::Parts{.store = *store_,
@@ -218,22 +238,23 @@ void Node::OpenUpkeep(const Environment& environment) {
                       .region_bytes = options_.split.region_bytes,
                       .transfer_leadership = [this](RegionId region,
                                                     PeerId to) { TransferLeadership(region, to); },
-                      .executor = *environment.executors.background,
+                      .executor = control_,
                       .clock = cluster_clock_,
-                      .logger = environment.logger});
+                      .logger = environment.logger,
+                      .problems = problems_});
   load_ =
       std::make_unique<LoadWatch>(LoadWatch::Parts{.store = *store_,
                                                    .placement = *placement_,
                                                    .write_time = store_->log_metrics().commit_time,
                                                    .read_time = store_->log_metrics().read_time,
                                                    .requests_so_far = environment.requests_so_far,
-                                                   .executor = executor_,
+                                                   .executor = control_,
                                                    .splitter = *splitter_});
   garbage_ = std::make_unique<kv::GarbageCollector>(
       kv::GarbageCollector::Parts{
           .store = *store_,
           .scheduler = txn_->scheduler(),
-          .executor = *environment.executors.background,
+          .executor = background_,
           .clock = environment.clock,
           .logger = environment.logger,
           .safe_point =
@@ -243,7 +264,7 @@ void Node::OpenUpkeep(const Environment& environment) {
       options_.garbage);
   comparison_ = std::make_shared<kv::ReplicaComparison>(
       kv::ReplicaComparison::Parts{.store = *store_,
-                                   .executor = *environment.executors.background,
+                                   .executor = background_,
                                    .clock = environment.clock,
                                    .logger = environment.logger},
       options_.comparison);
@@ -258,6 +279,14 @@ void Node::Start() {
   splitter_->Start();
   balancer_->Start();
   load_->Start();
+  control_.Post([this] { RefreshPeerDisks(); });
+  problems_.AddSource(
+      [this] { return DiskStallProblems(store_->disk_monitor(), identity().name); });
+}
+
+void Node::RefreshPeerDisks() {
+  control_.PostAfter(kPeerDisksInterval, [this] { RefreshPeerDisks(); });
+  peer_disks_.Update(placement_->Stores(), identity().store);
 }
 
 void Node::Reconfigure(const Options& options) {
@@ -265,10 +294,9 @@ void Node::Reconfigure(const Options& options) {
   txn_->SetLimits(options.txn);
   splitter_->SetRegionBytes(options.split.region_bytes);
   dead_after_ = options.balance.dead_after;
-  executor_.Post([this, options] {
-    balancer_->SetOptions(options.balance, options.split.region_bytes);
-    garbage_->SetNotice(options.garbage.notice);
-  });
+  control_.Post(
+      [this, options] { balancer_->SetOptions(options.balance, options.split.region_bytes); });
+  background_.Post([this, notice = options.garbage.notice] { garbage_->SetNotice(notice); });
 }
 
 void Node::Drain() {
@@ -283,8 +311,9 @@ bool Node::CanHandOver() const {
 }
 
 DrawnCluster Node::Draw() const {
-  return DrawCluster(*placement_, dead_after_,
-                     /*at_least=*/clock_.Now() - started_);
+  DrawnCluster drawn = DrawCluster(*placement_, dead_after_, /*at_least=*/clock_.Now() - started_);
+  drawn.move_ages = balancer_->moves().Ages(cluster_clock_.Now());
+  return drawn;
 }
 
 std::string Node::DescribeCluster() const {
@@ -292,8 +321,11 @@ std::string Node::DescribeCluster() const {
 }
 
 void Node::TransferLeadership(RegionId region, PeerId to) {
-  kv::HandLocksOver(*store_, txn_->scheduler(), executor_, region,
-                    [this, region, to] { store_->TransferLeadership(region, to); });
+  // Writing the locks down reads the engine, and the caller may be the control executor.
+  requests_.Post([this, region, to] {
+    kv::HandLocksOver(*store_, txn_->scheduler(), control_, region,
+                      [this, region, to] { store_->TransferLeadership(region, to); });
+  });
 }
 
 void Node::Stop() { store_->Stop(); }

@@ -23,6 +23,7 @@
 #include "node/cluster_spec.h"
 #include "node/identity.h"
 #include "node/load_watch.h"
+#include "node/peer_disks.h"
 #include "node/region_splitter.h"
 #include "node/status_json.h"
 #include "placement/cluster_clock.h"
@@ -77,13 +78,14 @@ class Node {
     std::function<void(const wal::LogWriter::BatchReport&)> on_log_batch = {};
     // How many requests of clients have come in so far. Any thread.
     std::function<std::uint64_t()> requests_so_far = [] { return std::uint64_t{0}; };
-    // See placement::Placement::Options.
+    // See placement::Placement::Options. Both run on the control executor and must not block.
     std::function<void(const std::vector<placement::Member>&)> on_nodes = [](const auto&) {};
     std::function<void()> on_removed = [] {};
     // See store::Store::Observer::of_core.
     std::function<raft::Observer*(RegionId region, PeerId peer)> core_observer = {};
     // Supplies the process's part of the status. Called on any thread.
     std::function<ProcessStatus()> process_status = [] { return ProcessStatus(); };
+    FileSystem* probe_files = nullptr;  // See store::StoreParts.
   };
 
   // Recovers what the directory holds. The log gets as many streams as it has executors. Blocking;
@@ -148,15 +150,19 @@ class Node {
   // What uses the store and placement.
   void OpenServices(const Environment& environment);
   void OpenUpkeep(const Environment& environment);  // Of regions, in the background.
+  void RefreshPeerDisks();
 
   const Options options_;
   const Clock& clock_;
   placement::ClusterClock cluster_clock_;
-  Executor& executor_;  // For what nobody waits for.
+  Executor& background_;  // Its tasks may block on the engine or the disk.
+  Executor& control_;     // Its tasks must not; see store::StoreExecutors.
+  Executor& requests_;
   const Instant started_;
   Live<Duration> dead_after_;
   const std::function<ProcessStatus()> process_status_;
   ProblemRegistry problems_;
+  PeerDisks peer_disks_;
   std::unique_ptr<engine::KvEngine> engine_;
   std::shared_ptr<kv::GarbageFilter> garbage_filter_;
   // Also while no replica of placement's is here: on a node that joins it comes later.

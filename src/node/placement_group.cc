@@ -58,6 +58,12 @@ Sides SidesOf(const store::Region& group, const std::vector<GroupNode>& nodes) {
   std::ranges::stable_partition(
       learners, [&](const auto& learner) { return zones.insert(learner.second).second; });
   for (const auto& [id, zone] : learners) sides.learners.push_back(id);
+  const auto is_fit = [&](PeerId id) {
+    const GroupNode& node = *Find(nodes, group.FindPeer(id)->store);
+    return node.state == State::kUp && !node.has_unhealthy_disk;
+  };
+  std::ranges::stable_partition(sides.voters, is_fit);
+  std::ranges::stable_partition(sides.learners, is_fit);
   return sides;
 }
 

@@ -22,6 +22,7 @@ struct GroupNode {
   StoreId store = {};
   State state = State::kUp;
   std::string zone = {};
+  bool has_unhealthy_disk = false;  // Others are preferred as voters and as the leader.
 };
 
 // What is to be done next to the group. A new peer has no id yet.

@@ -7,6 +7,7 @@
 #include "base/probe.h"
 #include "kv/lock_handover.h"
 #include "kv/split_keys.h"
+#include "store/disk_monitor.h"
 
 namespace rutile::node {
 namespace {
@@ -18,6 +19,9 @@ constexpr Duration kLookAtFrozen = Milliseconds(10);
 // Clients wait meanwhile, and a merge can be tried again.
 constexpr Duration kGiveUpMerge = Milliseconds(1500);
 constexpr Duration kLongestPause = Seconds(1);
+// A rollback takes less than this even if a stalled leader has to be replaced first.
+constexpr Duration kStuckMergeTime = Seconds(15);
+constexpr char kStuckMergeKey[] = "stuck merge";
 
 }  // namespace
 
@@ -29,11 +33,12 @@ void RegionMerger::Start() {
 }
 
 void RegionMerger::Begin(RegionId source, RegionId target, std::uint64_t most_bytes) {
-  parts_.executor.Post([=, this] {
+  parts_.background.Post([=, this] {
     if (parts_.placement.View()->cluster_version < placement::cluster_version::kManyRegions) return;
     const std::optional<store::GateState> from = parts_.store.Gate(source),
                                           to = parts_.store.Gate(target);
     if (!from || !to || !from->is_leader || !CanMerge(*from->region, *to->region)) return;
+    if (!IsDiskHealthy() || !parts_.disks.AreHealthy(*from->region)) return;
     // What placement knows of their sizes is some seconds old, and rounded down.
     const std::uint64_t bytes =
         kv::BytesOf(parts_.engine, *from->region) + kv::BytesOf(parts_.engine, *to->region);
@@ -71,12 +76,44 @@ RegionMerger::Frozen* RegionMerger::Find(RegionId region) {
 }
 
 void RegionMerger::Look() {
-  // One for all that have frozen meanwhile. If it fails, so does the store's next write.
-  if (std::exchange(needs_flush_, false)) static_cast<void>(parts_.engine.Flush());
+  if (std::exchange(needs_flush_, false)) StartFlush();
   looks_ = false;
   for (auto next = frozen_.begin(); next != frozen_.end();) {
     if (Frozen* frozen = Find((next++)->first)) Pursue(*frozen);
   }
+  ReportStuckMerge();
+}
+
+// One flush serves all regions that have frozen meanwhile. A region that froze too late for a
+// running flush asks for the next one.
+void RegionMerger::StartFlush() {
+  if (std::exchange(is_flushing_, true)) return;
+  parts_.background.Post([this] {
+    static_cast<void>(parts_.engine.Flush());  // If it fails, so does the store's next write.
+    parts_.executor.Post([this] { is_flushing_ = false; });
+  });
+}
+
+void RegionMerger::ReportStuckMerge() {
+  const auto oldest =
+      std::ranges::min_element(frozen_, {}, [](const auto& entry) { return entry.second.since; });
+  // A store with a blocked disk may merely have failed to apply the end of the merge.
+  if (oldest == frozen_.end() || parts_.clock.Now() - oldest->second.since < kStuckMergeTime ||
+      IsBlocked(parts_.store.disk_monitor().condition())) {
+    return parts_.problems.Clear(kStuckMergeKey);
+  }
+  const store::Region& source = oldest->second.source;
+  const bool is_spared =
+      FateOf(source, parts_.store.WhatIsKnown(source.frozen->target)) == store::Fate::kSpared;
+  const std::string blocker = ToString(is_spared ? source.id : source.frozen->target);
+  parts_.problems.Set(
+      kStuckMergeKey,
+      {.kind = "operation_stuck",
+       .what = "region " + ToString(source.id) + " is frozen for a merge into region " +
+               ToString(source.frozen->target) + ", and region " + blocker +
+               " has not committed the rollback",
+       .action = "make sure that a majority of the replicas of region " + blocker +
+                 " are running, connected and have working disks"});
 }
 
 void RegionMerger::Pursue(Frozen& frozen) {
@@ -97,6 +134,10 @@ void RegionMerger::Pursue(Frozen& frozen) {
   if (gate && gate->is_leader) SendToMembers(MergeWord::kAsk, source);
 }
 
+bool RegionMerger::IsDiskHealthy() const {
+  return parts_.store.disk_monitor().condition() == store::DiskCondition::kHealthy;
+}
+
 bool RegionMerger::IsReady(const store::Region& source) {
   Frozen* frozen = Find(source.id);
   if (frozen == nullptr || frozen->source != source) return false;
@@ -109,6 +150,7 @@ bool RegionMerger::IsReady(const store::Region& source) {
     return other.first != source.id && other.second.source.frozen->target == freeze.target;
   });
   if (!is_alone || !parts_.store.damage().empty()) return false;
+  if (!IsDiskHealthy()) return false;
   if (!frozen->complete_at) frozen->complete_at = parts_.engine.WrittenSequence();
   const bool is_durable = parts_.engine.DurableSequence() >= *frozen->complete_at;
   needs_flush_ = needs_flush_ || !is_durable;

@@ -6,10 +6,12 @@
 #include <optional>
 #include <set>
 
+#include "base/problem.h"
 #include "engine/kv_engine.h"
 #include "env/env.h"
 #include "kv/txn_scheduler.h"
 #include "node/merge_message.h"
+#include "node/peer_disks.h"
 #include "placement/placement.h"
 #include "store/store.h"
 
@@ -28,15 +30,19 @@ class RegionMerger final : public store::Store::Watcher,
     engine::KvEngine& engine;
     kv::TxnScheduler& scheduler;
     placement::Placement& placement;
-    Executor& executor;
+    const PeerDisks& disks;
+    Executor& executor;    // Must not block: it rolls merges back.
+    Executor& background;  // Runs everything that uses the engine.
     const Clock& clock;
+    ProblemRegistry& problems;
   };
   // All outlive it and what it has begun.
   explicit RegionMerger(Parts parts) : parts_(parts) {}
 
   // Before the store starts.
   void Start();
-  // Does nothing if the two cannot merge now, or have more than `most_bytes` together.
+  // Does nothing if the two cannot merge now, have more than `most_bytes` together, or have a
+  // replica on an unhealthy disk.
   void Begin(RegionId source, RegionId target, std::uint64_t most_bytes = UINT64_MAX);
 
   void OnRegionChanged(RegionId region) override;
@@ -54,7 +60,11 @@ class RegionMerger final : public store::Store::Watcher,
   // Null if the region is not frozen here.
   Frozen* Find(RegionId region);
   void Look();
+  void StartFlush();
+  // Reports the region that has been frozen longest, if its rollback is overdue.
+  void ReportStuckMerge();
   void Pursue(Frozen& frozen);
+  bool IsDiskHealthy() const;
   // Whether this store could apply the Absorb, now and after any crash.
   bool IsReady(const store::Region& source);
   void Take(StoreId from, const MergeMessage& message);
@@ -69,6 +79,7 @@ class RegionMerger final : public store::Store::Watcher,
   std::set<RegionId> proposing_;
   bool looks_ = false;
   bool needs_flush_ = false;
+  bool is_flushing_ = false;
 };
 
 }  // namespace rutile::node

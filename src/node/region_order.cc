@@ -6,12 +6,15 @@ namespace rutile::node {
 namespace {
 
 constexpr std::uint8_t kOrderFormat = 1;
+constexpr std::uint8_t kOrderWithTermFormat = 2;
 
 }  // namespace
 
 std::string Encode(const RegionOrder& order) {
   std::string out;
-  codec::PutFixed8(&out, kOrderFormat);
+  const bool has_term = order.placement_term != Term();
+  codec::PutFixed8(&out, has_term ? kOrderWithTermFormat : kOrderFormat);
+  if (has_term) codec::PutVarint(&out, order.placement_term.value());
   codec::PutVarint(&out, order.region.value());
   codec::PutVarint(&out, order.epoch.conf_version);
   codec::PutVarint(&out, order.epoch.version);
@@ -28,8 +31,10 @@ std::string Encode(const RegionOrder& order) {
 
 std::optional<RegionOrder> DecodeRegionOrder(std::string_view bytes) {
   codec::Reader reader(bytes);
-  if (reader.Fixed8() != kOrderFormat) return std::nullopt;
+  const std::uint8_t format = reader.Fixed8();
+  if (format != kOrderFormat && format != kOrderWithTermFormat) return std::nullopt;
   RegionOrder order;
+  if (format == kOrderWithTermFormat) order.placement_term = Term(reader.Varint());
   order.region = RegionId(reader.Varint());
   order.epoch.conf_version = reader.Varint();
   order.epoch.version = reader.Varint();

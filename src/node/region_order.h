@@ -20,6 +20,9 @@ struct RegionOrder {
   std::vector<store::MemberStep> steps = {};
   PeerId leader = {};        // Who is to lead; zero: as it is.
   RegionId merge_into = {};  // Zero: it stays a region of its own.
+  // The term in which the sender leads placement. It is zero between nodes of which one runs an
+  // earlier release, and such an order is not fenced.
+  Term placement_term = {};
 
   friend bool operator==(const RegionOrder&, const RegionOrder&) = default;
 };

@@ -21,6 +21,14 @@ TEST(RegionOrder, ComesBackAsItWas) {
   }
 }
 
+TEST(RegionOrder, ThePlacementTermSelectsTheSecondFormat) {
+  RegionOrder order{.region = RegionId(9), .epoch = {.conf_version = 3, .version = 4}};
+  EXPECT_EQ(Encode(order), std::string("\x01\x09\x03\x04\x00\x00", 6));
+  order.placement_term = Term(7);
+  EXPECT_EQ(Encode(order), std::string("\x02\x07\x09\x03\x04\x00\x00", 7));
+  EXPECT_EQ(DecodeRegionOrder(Encode(order)), order);
+}
+
 // Earlier versions read all other orders as before.
 TEST(RegionOrder, ATargetToMergeIntoFollowsTheRest) {
   RegionOrder order{.region = RegionId(9), .epoch = {.conf_version = 3, .version = 4}};

@@ -60,6 +60,10 @@ std::uint32_t RegionSplitter::MeasureAndSplit(const store::Region& region) {
 }
 
 void RegionSplitter::SplitNear(RegionId region, const std::string& key) {
+  parts_.executor.Post([this, region, key] { SplitNearNow(region, key); });
+}
+
+void RegionSplitter::SplitNearNow(RegionId region, const std::string& key) {
   const std::optional<store::GateState> gate = parts_.store.Gate(region);
   if (options_.region_bytes == 0 || !gate || gate->region->peers.size() < 2) return;
   // Transactions may read keys before the engine has any.

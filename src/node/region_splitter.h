@@ -50,6 +50,7 @@ class RegionSplitter {
   // At the key that has about as much before it as behind. kFailedPrecondition where there is none.
   void SplitInHalf(const store::RequestHeader& header, store::SplitDone done);
   // For its load: at or right behind `key`, if it is led here and others could lead a part.
+  // Does not block.
   void SplitNear(RegionId region, const std::string& key);
 
   const Options& options() const { return options_; }
@@ -73,6 +74,7 @@ class RegionSplitter {
   };
 
   void Look();
+  void SplitNearNow(RegionId region, const std::string& key);
   std::uint32_t MeasureAndSplit(const store::Region& region);
   void Try(ErrandPtr errand);
   void GetIds(ErrandPtr errand, std::uint64_t count);

@@ -22,6 +22,9 @@ enum Field : std::uint64_t {
   kIsSlow = 13,
   kReplicas = 14,
   kReadP99 = 15,
+  kDisk = 16,
+  kDiskBlockedSeconds = 17,
+  kAcceptsOrderTerms = 18,
   kIsEncrypted = 23,
 };
 
@@ -29,6 +32,13 @@ std::string EncodeNumber(std::uint64_t number) {
   std::string out;
   codec::PutVarint(&out, number);
   return out;
+}
+
+// A condition that only a later release knows counts as the worst.
+store::DiskCondition ToDiskCondition(std::uint64_t number) {
+  constexpr store::DiskCondition kWorst = store::DiskCondition::kStalled;
+  return number < static_cast<std::uint64_t>(kWorst) ? static_cast<store::DiskCondition>(number)
+                                                     : kWorst;
 }
 
 void Put(Field field, std::string_view value, std::string* out) {
@@ -52,6 +62,11 @@ std::string Encode(const NodeNews& news) {
   if (news.is_stopping) Put(kIsStopping, EncodeNumber(1), &out);
   if (news.is_slow) Put(kIsSlow, EncodeNumber(1), &out);
   if (news.replicas) Put(kReplicas, EncodeNumber(*news.replicas), &out);
+  if (news.disk != store::DiskCondition::kHealthy) {
+    Put(kDisk, EncodeNumber(static_cast<std::uint64_t>(news.disk)), &out);
+    Put(kDiskBlockedSeconds, EncodeNumber(news.disk_blocked_seconds), &out);
+  }
+  if (news.accepts_order_terms) Put(kAcceptsOrderTerms, EncodeNumber(1), &out);
   if (news.load != NodeLoad()) {
     Put(kRequests, EncodeNumber(news.load.requests_per_second), &out);
     Put(kWriteP99, EncodeNumber(news.load.write_p99_us), &out);
@@ -91,6 +106,9 @@ std::optional<NodeNews> DecodeNodeNews(std::string_view bytes) {
       case kIsSlow: news.is_slow = number.Varint() != 0; break;
       case kIsStopping: news.is_stopping = number.Varint() != 0; break;
       case kReplicas: news.replicas = number.Varint(); break;
+      case kDisk: news.disk = ToDiskCondition(number.Varint()); break;
+      case kDiskBlockedSeconds: news.disk_blocked_seconds = number.Varint(); break;
+      case kAcceptsOrderTerms: news.accepts_order_terms = number.Varint() != 0; break;
       default: break;
     }
   }

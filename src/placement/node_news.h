@@ -7,6 +7,7 @@
 
 #include "base/ids.h"
 #include "placement/cluster_version.h"
+#include "store/disk_condition.h"
 
 namespace rutile::placement {
 
@@ -51,6 +52,10 @@ struct NodeNews {
   // Of regions of keys, voters or not. Nothing: it does not say.
   std::optional<std::uint64_t> replicas = {};
   bool is_encrypted = false;  // Its data directory is encrypted.
+  store::DiskCondition disk = store::DiskCondition::kHealthy;
+  std::uint64_t disk_blocked_seconds = 0;  // For how long IsBlocked(disk) has held.
+  // Earlier releases drop an order that carries the term of placement's leader.
+  bool accepts_order_terms = false;
 
   friend bool operator==(const NodeNews&, const NodeNews&) = default;
 };

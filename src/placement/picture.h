@@ -27,6 +27,9 @@ struct Picture {
     State state = State::kUp;
     bool is_silent = false;  // It may come back.
     bool is_slow = false;
+    // The disk is below its reserve or stalled. The store must not lead, receive a replica or
+    // merge.
+    bool has_unhealthy_disk = false;
     std::uint16_t zone = 0;
     std::uint64_t capacity_mib = 0;
     std::uint64_t free_mib = 0;

@@ -9,6 +9,7 @@
 #include "base/probe.h"
 #include "codec/integers.h"
 #include "placement/picture.h"
+#include "store/disk_monitor.h"
 #include "store/peer_message.h"
 
 namespace rutile::placement {
@@ -349,6 +350,10 @@ NodeNews Placement::News() {
                 .zone = options_.zone,
                 .is_slow = store_.LongestLogWait() > kSlowLog,
                 .replicas = store_.CountReplicas()};
+  news.disk = store_.disk_monitor().condition();
+  news.disk_blocked_seconds =
+      static_cast<std::uint64_t>(store_.disk_monitor().stall().duration / Seconds(1));
+  news.accepts_order_terms = true;
   const std::optional<store::GateState> gate = store_.Gate(store::kPlacementRegion);
   const bool leads = gate && gate->is_leader;
   {

@@ -79,7 +79,7 @@ class Placement {
     std::function<void()> on_removed = [] {};
   };
   struct Executors {
-    Executor& reports;   // And what else nobody waits for.
+    Executor& reports;   // Must not block: sends heartbeats and runs timers.
     Executor& requests;  // Must not block: wakes those who watch values.
   };
   // The references outlive the object.
@@ -134,6 +134,9 @@ class Placement {
   // knows.
   using CommandDone = UniqueFunction<void(Result<std::string>)>;
   void Execute(const Command& command, CommandDone done);
+  // Like Execute, for a decision that this node has made as the leader of `term`. The command is
+  // never forwarded: it enters the log in that term or not at all.
+  void ExecuteInTerm(Term term, const Command& command, CommandDone done);
   // `done` gets the first of `count` ids that nobody had before. Errors as for Execute.
   void NewIds(std::uint64_t count, UniqueFunction<void(Result<std::uint64_t>)> done);
   // Gives a lease its whole time again. `done` gets how many seconds that is, or 0: there is no
@@ -200,7 +203,7 @@ class Placement {
   void Answer(const LeaderQuestion& question, LeaderRelay::Done done);
   bool GivesUp(std::string_view command);  // Notes whom.
   void Propose(std::string command, LeaderRelay::Done done);
-  void Replicate(std::string command, LeaderRelay::Done done);
+  void Replicate(std::string command, LeaderRelay::Done done, Term term = {});
   void RaiseVersion();
   // Who keeps the cluster from this version, and what to do.
   static std::string HeldBack(const Agreement& agreed, std::uint64_t version);

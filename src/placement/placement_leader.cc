@@ -60,6 +60,20 @@ void Placement::Execute(const Command& command, CommandDone done) {
              });
 }
 
+void Placement::ExecuteInTerm(Term term, const Command& command, CommandDone done) {
+  std::string encoded = EncodeCommand(command);
+  const std::shared_ptr<const State> state = View();
+  if (Status status = CheckProposal(*state, encoded); !status.ok()) return done(std::move(status));
+  if (term == Term()) return done(NotLeader());
+  if (const std::uint64_t needed = ClusterVersionFor(encoded); state->cluster_version < needed) {
+    return done(Status(Code::kUnavailable, HeldBack(AgreedVersion(), needed)));
+  }
+  Replicate(
+      std::move(encoded),
+      [done = std::move(done)](LeaderAnswer answer) mutable { done(ToResult(std::move(answer))); },
+      term);
+}
+
 void Placement::NewIds(std::uint64_t count, UniqueFunction<void(Result<std::uint64_t>)> done) {
   Execute(AllocateIds{count}, [done = std::move(done)](const Result<std::string>& first) mutable {
     if (!first.ok()) return done(first.status());
@@ -126,9 +140,9 @@ void Placement::Propose(std::string command, LeaderRelay::Done done) {
   });
 }
 
-void Placement::Replicate(std::string command, LeaderRelay::Done done) {
+void Placement::Replicate(std::string command, LeaderRelay::Done done, Term term) {
   store_.WritePayload(
-      {.region = store::kPlacementRegion}, std::move(command),
+      {.region = store::kPlacementRegion, .term = term}, std::move(command),
       [this, done = std::move(done)](store::WriteOutcome outcome) mutable {
         if (auto* result = std::get_if<store::CommandResult>(&outcome)) {
           return done({.fate = Fate::kDone, .text = std::move(result->payload)});

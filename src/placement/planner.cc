@@ -55,13 +55,12 @@ bool Planner::IsLive(StoreIndex store) const {
 }
 
 bool Planner::MayTake(StoreIndex store) const {
-  const Picture::Store& one = picture_.stores[store];
-  return one.state == DrawnState::kUp && !one.is_silent && !one.is_slow && !one.IsFull();
+  return MayLead(store) && !picture_.stores[store].IsFull();
 }
 
 bool Planner::MayLead(StoreIndex store) const {
   const Picture::Store& one = picture_.stores[store];
-  return one.state == DrawnState::kUp && !one.is_silent && !one.is_slow;
+  return one.state == DrawnState::kUp && !one.is_silent && !one.is_slow && !one.has_unhealthy_disk;
 }
 
 Planner::Planner(const Picture& picture, const std::vector<Order>& under_way, Limits limits)
@@ -234,7 +233,8 @@ bool Planner::Needs(const Picture::Region& region, Order* order) const {
     for (const StoreIndex store : voters) {
       if (store == region.leading()) continue;
       const auto rank = [&](StoreIndex one) {
-        return std::pair(Zones(region, one, Picture::kNoStore), loads_[one].level());
+        return std::tuple(picture_.stores[one].has_unhealthy_disk,
+                          Zones(region, one, Picture::kNoStore), loads_[one].level());
       };
       if (worst == Picture::kNoStore || rank(store) > rank(worst)) worst = store;
     }
@@ -447,7 +447,8 @@ std::vector<Order> Planner::SpreadLeaders() {
     // One that is slow for a moment keeps what it leads.
     const DrawnState state = picture_.stores[from].state;
     const bool must_go = state == DrawnState::kDraining || state == DrawnState::kLeaving;
-    if (!must_go && (!is_worth_it || is_paused_[i] != 0)) continue;
+    const bool is_evicted = must_go || picture_.stores[from].has_unhealthy_disk;
+    if (!is_evicted && (!is_worth_it || is_paused_[i] != 0)) continue;
     const Order order{
         .kind = Kind::kLead, .region = static_cast<std::uint32_t>(i), .from = from, .to = to};
     Count(order);

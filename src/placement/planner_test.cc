@@ -186,6 +186,28 @@ TEST(Planner, LearnersHoldNothingBack) {
                            Order{.kind = Order::Kind::kRemove, .region = 1, .from = 3}));
 }
 
+TEST_P(PlannerTest, AStoreWithAnUnhealthyDiskLosesItsLeadersAndGetsNoReplicas) {
+  Settle();
+  world_.picture.stores[7].state = DrawnStoreState::kDead;
+  world_.picture.stores[4].has_unhealthy_disk = true;
+  Planner planner(world_.picture, {});
+  const std::vector<Order> healing = planner.Heal();
+  ASSERT_FALSE(healing.empty());
+  EXPECT_EQ(std::ranges::count(healing, 4, &Order::to), 0);
+  const std::vector<Order> transfers = planner.SpreadLeaders();
+  EXPECT_GT(std::ranges::count(transfers, 4, &Order::from), 0);
+  EXPECT_EQ(std::ranges::count(transfers, 4, &Order::to), 0);
+}
+
+TEST(Planner, RegionsWithAReplicaOnAnUnhealthyDiskDoNotMerge) {
+  Picture picture{.stores =
+                      std::vector<Picture::Store>(3, {.capacity_mib = 1000, .free_mib = 900})};
+  picture.regions.assign(2, {.count = 3, .voters = 3, .stores = {0, 1, 2}, .may_merge = true});
+  EXPECT_EQ(Planner(picture, {}).Merge(100).size(), 1U);
+  picture.stores[2].has_unhealthy_disk = true;
+  EXPECT_THAT(Planner(picture, {}).Merge(100), IsEmpty());
+}
+
 TEST(Planner, WhoLeavesGoesLast) {
   Picture picture{.stores =
                       std::vector<Picture::Store>(4, {.capacity_mib = 1000, .free_mib = 900})};

@@ -100,10 +100,17 @@ class Scatter {
       if (peer.role == store::PeerRole::kVoter) voters.push_back(peer);
     }
     if (voters.empty()) return done(Status(Code::kUnavailable, "its members are being changed"));
+    const std::vector<placement::StoreStatus> stores = placement_.Stores();
+    std::erase_if(voters, [&](const store::Peer& voter) {
+      return std::ranges::any_of(stores, [&](const placement::StoreStatus& store) {
+        return store.info.id == voter.store && store.news.disk != store::DiskCondition::kHealthy;
+      });
+    });
+    if (voters.empty()) return done({});  // No voter is a better leader than the current one.
     std::ranges::sort(voters, {}, &store::Peer::store);
     const store::Peer& chosen = voters[id.value() % voters.size()];
     if (chosen.id == route->leader->id) return done({});
-    for (const placement::StoreStatus& store : placement_.Stores()) {
+    for (const placement::StoreStatus& store : stores) {
       if (store.info.id != route->leader->store) continue;
       return regions_->TransferLeadership(store.info.address, id, chosen.id, std::move(done));
     }

@@ -6,6 +6,7 @@ rutile_library(store
           store_lifecycle.cc store_memory.cc store_newcomers.cc store_reads.cc store_rebuild.cc store_recovery.cc
           store_split.cc merge.cc pledge.cc replica_merge.cc store_merge.cc replica_pledge.cc replica_sleep.cc ticker.cc tombstone.cc
           lease_guard.cc
+          disk_monitor.cc stall_detector.cc
   DEPS base codec env raft wal engine)
 
 # With the keys' state machine, since regions need one.
@@ -14,5 +15,6 @@ rutile_test(store
           log_pressure_test.cc log_repair_test.cc long_reads_test.cc member_change_test.cc membership_test.cc
           node_beat_test.cc proposals_test.cc quiet_store_test.cc rebuild_test.cc region_map_test.cc slow_snapshot_test.cc snapshot_test.cc
           merge_test.cc split_test.cc ticker_test.cc lease_guard_test.cc
+          stall_detector_test.cc
   DEPS store kv engine_testing)
 set_tests_properties(store PROPERTIES COST 90)

@@ -10,6 +10,7 @@
 #include "base/check.h"
 #include "base/probe.h"
 #include "store/busy_backoff.h"
+#include "store/disk_monitor.h"
 #include "store/membership.h"
 #include "store/peer_message.h"
 
@@ -23,7 +24,8 @@ constexpr Duration kLogCalm = Seconds(10);
 // Of who should not lead, from the worst. Damaged data stay until another peer leads, and a group
 // may go to sleep before a late log is trusted again.
 constexpr std::int32_t kDamagedPriority = std::numeric_limits<std::int32_t>::min() + 1;
-constexpr std::int32_t kLateLogPriority = kDamagedPriority + 1;
+constexpr std::int32_t kLateLogPriority =
+    kDamagedPriority + static_cast<std::int32_t>(DiskCondition::kStalled) + 1;
 // Enough to see what a change of leaders made of a log.
 constexpr std::size_t kShownTerms = 8;
 
@@ -200,6 +202,7 @@ bool Replica::Tick() {
   HeedLiveness();
   HeedLogMemory();
   WatchLog();
+  CheckDisk();
   const Instant now = parts_.clock.Now();  // After all that tells the core a time.
   HeedPledge(now);
   HeedBacking(now);
@@ -240,9 +243,19 @@ void Replica::WatchLog() {
   SetPriority();
 }
 
+// The Raft core moves leadership to the voter with the best disk, without any help from placement.
+// If all disks are equally bad, the leader stays.
+void Replica::CheckDisk() {
+  const DiskCondition condition = parts_.disk_monitor.condition();
+  if (std::exchange(disk_, condition) != condition) SetPriority();
+}
+
 void Replica::SetPriority() {
   std::int32_t priority = options_.leader_priority;
   if (log_is_late_) priority = kLateLogPriority;
+  if (disk_ != DiskCondition::kHealthy) {
+    priority = kLateLogPriority - static_cast<std::int32_t>(disk_);
+  }
   if (rebuild_.is_damaged) priority = kDamagedPriority;
   Handle(raft_.SetPriority(parts_.clock.Now(), priority));
 }

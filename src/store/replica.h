@@ -198,7 +198,8 @@ class Replica final : public Ticker::Client, public std::enable_shared_from_this
   void FlushDurable();
   void FlushApplied();
   void WatchLog();
-  void SetPriority();  // Low with a late log or damaged data.
+  void CheckDisk();
+  void SetPriority();  // Low with a late log, an unhealthy disk or damaged data.
 
   void Handle(raft::Effects effects);  // Carries out what the core asks for.
   void PublishGate();
@@ -255,6 +256,7 @@ class Replica final : public Ticker::Client, public std::enable_shared_from_this
   Instant next_collect_ = {};
   Instant log_late_until_ = {};
   bool log_is_late_ = false;
+  DiskCondition disk_ = DiskCondition::kHealthy;  // The condition that the priority reflects.
   // Applied positions by the engine's sequence: what the log may forget once the engine is flushed.
   raft::RingQueue<std::pair<std::uint64_t, Index>> applied_at_;
   Index flushed_applied_ = {};

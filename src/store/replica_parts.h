@@ -14,6 +14,7 @@
 #include "raft/observer.h"
 #include "store/apply_group.h"
 #include "store/data_watcher.h"
+#include "store/disk_condition.h"
 #include "store/disk_guard.h"
 #include "store/log_memory.h"
 #include "store/log_metrics.h"
@@ -24,6 +25,8 @@
 #include "wal/wal.h"
 
 namespace rutile::store {
+
+class DiskMonitor;
 
 // What a replica uses. All outlive it.
 struct ReplicaParts {
@@ -43,6 +46,7 @@ struct ReplicaParts {
   LogMetrics& log_metrics;
   DataWatcher* data_watcher = nullptr;  // None: nobody asks for it.
   const DiskGuard& disk;
+  const DiskMonitor& disk_monitor;
   raft::Observer* observer = nullptr;  // Of its core.
 };
 

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/probe.h"
+#include "store/disk_monitor.h"
 #include "store/replica.h"
 
 namespace rutile::store {
@@ -34,6 +35,10 @@ bool Replica::LetsOthersFirst() const {
 void Replica::Rouse() {
   if (retired_) return;
   HeedLiveness();
+  // A new priority wakes the group. That is needed only if leadership may have to move: away from
+  // a leader whose disk got worse, or to a follower whose disk got better.
+  const DiskCondition disk = parts_.disk_monitor.condition();
+  if (raft_.is_leader() ? disk > disk_ : disk < disk_) CheckDisk();
   KeepTicking();
   // The only voter has nobody to wait for.
   if (region_->peers.size() == 1) Handle(raft_.Tick(parts_.clock.Now()));
@@ -71,6 +76,7 @@ bool Replica::IsLeaderGone() const {
 }
 
 void Replica::HastenElection() {
+  if (ticks_ && !retired_) CheckDisk();  // It must not campaign with an outdated priority.
   const Instant now = parts_.clock.Now();
   if (!options_.quiet_groups || retired_ || raft_.is_leader() || now < may_hasten_from_) return;
   if (!IsLeaderGone()) return;

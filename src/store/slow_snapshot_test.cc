@@ -83,6 +83,10 @@ TEST_F(SlowSnapshotTest, IsGivenUpWhenTheLeaderHasNoRoomForTheLogBehindIt) {
   ASSERT_EQ("snapshot", StateOfBehind());
   EXPECT_LE(At(leader_).base, position) << "what follows the snapshot is kept";
 
+  // The third store has even less space, or the leader would hand over to it.
+  sim::SimFileSystem& third = processes_[(behind_ + 1) % kStores].machine->disk();
+  third.SetCapacity(third.used_bytes() + kReserveOfLeader / 4);
+  world_.RunFor(Seconds(2));
   sim::SimFileSystem& disk = processes_[leader_].machine->disk();
   disk.SetCapacity(disk.used_bytes() + kReserveOfLeader / 2);
   world_.RunFor(Seconds(2));

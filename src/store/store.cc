@@ -6,6 +6,7 @@
 #include "base/buggify.h"
 #include "base/exceptions.h"
 #include "base/probe.h"
+#include "store/disk_monitor.h"
 
 namespace rutile::store {
 namespace {
@@ -16,7 +17,6 @@ constexpr int kTimeoutsATurn = 4;
 // Of a store with few regions nobody waits for the first tick.
 constexpr std::size_t kStartAtOnce = 256;
 constexpr Duration kMaintainEvery = Seconds(5);
-constexpr Duration kWatchDiskEvery = Seconds(1);
 
 // Not once it was removed from the cluster.
 bool MayReturn(const StoreObserver& observer, StoreId store) {
@@ -59,6 +59,10 @@ Store::Store(Options options, Parts parts, std::unique_ptr<wal::LogStreams> logs
   logs_->Start(
       parts_.executors.log, parts_.clock, options_.log_writer,
       [this](const Status& status) { OnFailure(status); }, observer_.on_log_batch);
+  disk_monitor_ = std::make_unique<DiskMonitor>(options_.replica, parts_, *logs_, disk_, [this] {
+    MutexLock lock(mutex_);
+    RouseReplicas();
+  });
   beat_ = std::make_unique<NodeBeat>(
       NodeBeat::Options{.interval = options_.replica.vote_refusal / kBeatsATimeout,
                         .timeout = options_.replica.vote_refusal},
@@ -101,11 +105,14 @@ Store::~Store() = default;
 Result<std::unique_ptr<Store>> Store::Open(Options options, Parts parts,
                                            wal::LogStreams::Opened opened,
                                            const std::vector<Region>& initial, Observer observer) {
-  if (parts.executors.reads == nullptr) parts.executors.reads = parts.executors.background;
+  Executors& executors = parts.executors;
+  for (Executor** optional : {&executors.reads, &executors.control, &executors.disk}) {
+    if (*optional == nullptr) *optional = executors.background;
+  }
   std::unique_ptr<Store> store(
       new Store(std::move(options), std::move(parts), std::move(opened.logs), std::move(observer)));
   RUTILE_RETURN_IF_ERROR(store->Recover(opened.regions, initial));
-  store->ObserveDisk();
+  store->disk_monitor_->Open();
   return store;
 }
 
@@ -122,7 +129,7 @@ void Store::Start() {
   RouseReplicas();
   if (options_.replica.quiet_groups) beat_->Start();
   parts_.executors.background->PostAfter(kMaintainEvery, [this] { Maintain(); });
-  parts_.executors.background->PostAfter(kWatchDiskEvery, [this] { WatchDisk(); });
+  disk_monitor_->Start();
   parts_.executors.background->Post([this] { LookForDamage(); });
   parts_.executors.background->Post([this] { LookAfterNewcomers(); });
 }
@@ -169,11 +176,13 @@ void Store::Write(const RequestHeader& header, Command command, WriteDone done,
   if (gate && gate->is_leader && !HasRoom(disk_, command, header)) {
     return done(RegionError(DiskFull{.store = options_.id, .reason = disk_.reason()}));
   }
+  if (gate && gate->is_leader && options_.check_quorum_space && Grows(command)) {
+    std::optional<DiskFull> full = options_.check_quorum_space(*gate->region, header.uses_reserve);
+    if (full) return done(RegionError(*std::move(full)));
+  }
   std::string payload = EncodeCommand(command);
   if (gate && gate->is_leader && samples_.IsDue()) samples_.AddWrite(header.region, command);
-  if (disk_.Spend(payload.size())) {
-    parts_.executors.background->Post([this] { ObserveDisk(); });
-  }
+  if (disk_.Spend(payload.size())) disk_monitor_->MeasureSoon();
   WritePayload(header, std::move(payload), std::move(done), std::move(on_office_lost));
 }
 
@@ -399,7 +408,7 @@ void Store::Receive(StoreId from, std::string_view bytes) {
 void Store::ReceivePart(StoreId from, const SnapshotPart& part) {
   const std::shared_ptr<Replica> replica = Find(part.region);
   if (replica == nullptr || replica->self() != part.to) return;
-  if (disk_.Spend(part.data.size())) ObserveDisk();
+  if (disk_.Spend(part.data.size())) disk_monitor_->MeasureSoon();
   const bool is_needed = replica->committed() < part.meta.id.index;
   receiver_->OnPart(from, part, is_needed);
   // The leader learns from the answer how far the log is.
@@ -523,28 +532,6 @@ void Store::Maintain() {
   }
   for (const auto& [region, index] : pinning) {
     if (const auto replica = Find(region)) replica->CollectIfQuiet();
-  }
-}
-
-void Store::WatchDisk() {
-  parts_.executors.background->PostAfter(kWatchDiskEvery, [this] { WatchDisk(); });
-  ObserveDisk();
-}
-
-void Store::ObserveDisk() {
-  if (!disk_.Observe(parts_.files.FreeBytes(), logs_->space())) return;
-  const bool is_full = disk_.level() == DiskGuard::Level::kFull;
-  RUTILE_SOMETIMES(disk_.refuses_growth(), "store: a disk is full");
-  RUTILE_SOMETIMES(is_full, "store: a disk is so full that no transaction is ended");
-  RUTILE_SOMETIMES(!disk_.refuses_growth(), "store: a full disk has room again");
-  if (disk_.refuses_growth()) {
-    RUTILE_LOG(
-        parts_.logger, kWarn,
-        is_full ? "writes are refused, but for deletions" : "writes that need space are refused",
-        {"reason", disk_.reason()});
-  } else {
-    RUTILE_LOG(parts_.logger, kInfo, "writes that need space are taken again",
-               {"free_bytes", std::to_string(disk_.free_bytes())});
   }
 }
 

@@ -126,6 +126,7 @@ class Store final : private Replica::Host {
 
   void SendDatagram(StoreId to, const Datagram& datagram);
   const DiskGuard& disk() const { return disk_; }
+  const DiskMonitor& disk_monitor() const { return *disk_monitor_; }
   std::size_t pending_log_bytes() const { return logs_->pending_bytes(); }
   Duration LongestLogWait() const { return logs_->LongestWait(); }  // See wal::LogWriter.
   const LogMemory& log_memory() const { return log_memory_; }
@@ -227,8 +228,6 @@ class Store final : private Replica::Host {
   void GreetPeersOf(const Region& region);
   void CountRequest(Replica& replica);
   void Maintain();
-  void ObserveDisk();  // Once.
-  void WatchDisk();
 
   // --- store_memory.cc: how memory is got back from the logs.
   void RelieveLogMemory();
@@ -258,6 +257,7 @@ class Store final : private Replica::Host {
   Observer observer_;
   const std::unique_ptr<wal::LogStreams> logs_;
   DiskGuard disk_;
+  std::unique_ptr<DiskMonitor> disk_monitor_;
   std::unique_ptr<NodeBeat> beat_;  // Outlives the replicas.
   LogMemory log_memory_;            // Likewise.
   LogMetrics log_metrics_;          // Likewise.

@@ -2,6 +2,7 @@
 
 #include <functional>
 #include <memory>
+#include <optional>
 #include <vector>
 
 #include "base/ids.h"
@@ -14,6 +15,7 @@
 #include "store/long_reads.h"
 #include "store/options.h"
 #include "store/region.h"
+#include "store/region_error.h"
 #include "store/state_machine.h"
 #include "wal/wal.h"
 
@@ -31,6 +33,9 @@ struct StoreOptions {
   std::function<std::unique_ptr<StateMachine>(const Region&)> machine_of = {};
   // Whether all stores understand leases by nodes. Any thread. Null: they do.
   std::function<bool()> has_node_leases = {};
+  // Returns an error if too few of the region's voters have disk space for a write that adds data.
+  // Called on any thread. Null: only this store's disk is checked.
+  std::function<std::optional<DiskFull>(const Region&, bool uses_reserve)> check_quorum_space = {};
 };
 
 struct StoreExecutors {
@@ -41,6 +46,11 @@ struct StoreExecutors {
   // Reads that take more than a turn, and those that had to ask others first. Null: background.
   Executor* reads = nullptr;
   std::vector<Executor*> queries = {};  // Reads that compute. None: they go with other long reads.
+  // Store heartbeats, scheduling and merge rollback. Its tasks must never use the engine or a file,
+  // so that it keeps running when the disk hangs. Null: background.
+  Executor* control = nullptr;
+  // Measures free space and writes the probe file; see DiskMonitor. Null: background.
+  Executor* disk = nullptr;
 };
 
 // What a store uses. All outlive it.
@@ -53,6 +63,8 @@ struct StoreParts {
   StoreExecutors executors;
   Logger& logger;
   DataWatcher* data_watcher = nullptr;
+  // Where DiskMonitor writes its probe file. Null: a stall shows only when the store uses the disk.
+  FileSystem* probe_files = nullptr;
 };
 
 }  // namespace rutile::store

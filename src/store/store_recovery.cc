@@ -334,6 +334,7 @@ Result<std::shared_ptr<Replica>> Store::MakeReplica(const Region& region, PeerId
                      .log_metrics = log_metrics_,
                      .data_watcher = parts_.data_watcher,
                      .disk = disk_,
+                     .disk_monitor = *disk_monitor_,
                      .observer = observer_.of_core ? observer_.of_core(region.id, self) : nullptr},
       static_cast<Replica::Host&>(*this), region, self, parts_.random.Next(), recovered,
       std::move(machine));
