@@ -84,12 +84,14 @@ Picture::Region DrawRegion(const Route& route, std::uint32_t size_mib, std::uint
   return region;
 }
 
-void CountShares(DrawnCluster* drawn) {
+void CountShares(const placement::Placement& placement, DrawnCluster* drawn) {
   drawn->shares.resize(drawn->stores.size());
   for (std::size_t i = 0; i < drawn->regions.size(); ++i) {
     const Picture::Region& region = drawn->picture.regions[i];
+    const std::uint64_t bytes = placement.BytesOf(drawn->regions[i].region.id);
     for (const Picture::StoreIndex store : region.replicas()) {
       ++drawn->shares[store].regions;
+      drawn->shares[store].bytes += bytes;
       drawn->shares[store].mib += region.size_mib;
     }
     if (region.count == 0 || !drawn->regions[i].leader) continue;
@@ -141,7 +143,7 @@ DrawnCluster DrawCluster(const placement::Placement& placement, Duration dead_af
         DrawRegion(route, size_mib, placement.LoadOf(route.region.id), &drawn));
   }
   drawn.has_all_keys = end == "" && !drawn.regions.empty();
-  CountShares(&drawn);
+  CountShares(placement, &drawn);
   return drawn;
 }
 

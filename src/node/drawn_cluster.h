@@ -26,6 +26,7 @@ struct DrawnCluster {
     std::uint64_t leaders = 0;
     std::uint64_t mib = 0;
     std::uint64_t led_mib = 0;
+    std::uint64_t bytes = 0;  // Unlike `mib`, this counts regions below one MiB.
   };
   std::vector<Share> shares = {};
   std::vector<placement::Route> regions = {};

@@ -37,9 +37,9 @@ void RegionSplitter::Look() {
     const auto known = std::ranges::lower_bound(before, id, {}, &Size::region);
     const bool is_due = known == before.end() || known->region != id ||
                         known->applied != gate.applied || (sizes_.size() + looks_) % turns == 0;
-    const std::uint32_t mib = is_due ? MeasureAndSplit(*gate.region) : known->mib;
-    sizes_.push_back({.region = id, .applied = gate.applied, .mib = mib});
-    if (is_due || mib > 0) told.emplace_hint(told.end(), id, mib);
+    const std::uint32_t kib = is_due ? MeasureAndSplit(*gate.region) : known->kib;
+    sizes_.push_back({.region = id, .applied = gate.applied, .kib = kib});
+    if (is_due || kib >= 1024) told.emplace_hint(told.end(), id, kib);
   }
   parts_.placement.TellSizes(told);
 }
@@ -56,7 +56,7 @@ std::uint32_t RegionSplitter::MeasureAndSplit(const store::Region& region) {
             [](const store::SplitOutcome&) {});
     }
   }
-  return static_cast<std::uint32_t>(bytes >> 20);
+  return static_cast<std::uint32_t>(std::min<std::uint64_t>((bytes + 1023) >> 10, UINT32_MAX));
 }
 
 void RegionSplitter::SplitNear(RegionId region, const std::string& key) {

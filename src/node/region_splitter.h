@@ -70,12 +70,12 @@ class RegionSplitter {
   struct Size {
     RegionId region = {};
     Index applied = {};  // When it was measured.
-    std::uint32_t mib = 0;
+    std::uint32_t kib = 0;
   };
 
   void Look();
   void SplitNearNow(RegionId region, const std::string& key);
-  std::uint32_t MeasureAndSplit(const store::Region& region);
+  std::uint32_t MeasureAndSplit(const store::Region& region);  // Returns KiB.
   void Try(ErrandPtr errand);
   void GetIds(ErrandPtr errand, std::uint64_t count);
   void Ask(const ErrandPtr& errand);

@@ -26,6 +26,7 @@ enum Field : std::uint64_t {
   kDiskBlockedSeconds = 17,
   kAcceptsOrderTerms = 18,
   kIsEncrypted = 23,
+  kReportsHealth = 30,
 };
 
 std::string EncodeNumber(std::uint64_t number) {
@@ -56,6 +57,7 @@ std::string Encode(const NodeNews& news) {
   Put(kWallMs, EncodeNumber(news.wall_ms), &out);
   Put(kClusterVersion, EncodeNumber(news.cluster_version), &out);
   Put(kProcess, EncodeNumber(news.process), &out);
+  if (news.reports_health) Put(kReportsHealth, EncodeNumber(1), &out);
   Put(kFreeMib, EncodeNumber(news.free_mib), &out);
   if (!news.zone.empty()) Put(kZone, news.zone, &out);
   if (news.is_encrypted) Put(kIsEncrypted, EncodeNumber(1), &out);
@@ -96,6 +98,7 @@ std::optional<NodeNews> DecodeNodeNews(std::string_view bytes) {
       case kLeaderMs: leader.ms = number.Varint(); break;
       case kClusterVersion: news.cluster_version = number.Varint(); break;
       case kProcess: news.process = number.Varint(); break;
+      case kReportsHealth: news.reports_health = number.Varint() != 0; break;
       case kFreeMib: news.free_mib = number.Varint(); break;
       // Nodes of earlier releases do not check their zones.
       case kZone: news.zone = Printable(value); break;

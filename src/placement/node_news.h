@@ -44,8 +44,9 @@ struct NodeNews {
   // Another number for each process of the node: a new one knows nothing yet. Zero: it does not
   // say.
   std::uint64_t process = 0;
-  std::uint64_t free_mib = 0;  // On its disk.
-  std::string zone = {};       // Where it is; empty: it does not say.
+  bool reports_health = false;  // It sends health reports, which earlier releases do not.
+  std::uint64_t free_mib = 0;   // On its disk.
+  std::string zone = {};        // Where it is; empty: it does not say.
   NodeLoad load = {};
   bool is_slow = false;      // Writes wait for its log for long.
   bool is_stopping = false;  // It hands over what it leads, and wants nothing to lead.

@@ -20,6 +20,7 @@ constexpr std::uint8_t kSizesFormat = 3;  // NodeNews has the one between.
 constexpr std::uint8_t kRemovedFormat = 4;
 constexpr std::uint8_t kLoadsFormat = 5;
 constexpr std::uint8_t kScatterFormat = 6;
+constexpr std::uint8_t kSizesInKibFormat = 12;
 // Two below this have together less than half the load for which a region is split.
 constexpr std::uint64_t kTooBusyToMerge = kRequestsAProcessor / 8;
 // No process of this node asks a thousand times a millisecond, all its life long.
@@ -346,6 +347,7 @@ NodeNews Placement::News() {
                 .wall_ms = clock_.MachineWallMillis(),
                 .cluster_version = options_.cluster_version,
                 .process = process_,
+                .reports_health = true,
                 .free_mib = store_.disk().free_bytes() >> 20,
                 .zone = options_.zone,
                 .is_slow = store_.LongestLogWait() > kSlowLog,
@@ -429,7 +431,14 @@ void Placement::OnReport(std::string_view payload) {
   executor_.Post([this, owned = std::string(payload)] { TakeReport(owned); });
 }
 
-void Placement::TellSizes(const RegionNumbers& mib) { TellNumbers(kSizesFormat, mib); }
+void Placement::TellSizes(const RegionNumbers& kib) {
+  // Earlier releases understand only MiB. In later ones the second message replaces the first.
+  RegionNumbers mib = kib;
+  for (auto& [region, size] : mib) size >>= 10;
+  TellNumbers(kSizesFormat, mib);
+  TellNumbers(kSizesInKibFormat, kib);
+}
+
 void Placement::TellLoads(const RegionNumbers& requests) { TellNumbers(kLoadsFormat, requests); }
 
 void Placement::Scatter(const std::vector<RegionId>& regions) {
@@ -464,13 +473,14 @@ void Placement::TellNumbers(std::uint8_t format, const RegionNumbers& numbers) {
 bool Placement::TakeNumbers(std::string_view payload) {
   codec::Reader reader(payload);
   const std::uint8_t format = reader.Fixed8();
-  if (format != kSizesFormat && format != kLoadsFormat && format != kScatterFormat) return false;
+  const bool is_size = format == kSizesFormat || format == kSizesInKibFormat;
+  if (!is_size && format != kLoadsFormat && format != kScatterFormat) return false;
   const Instant now = clock_.Now();
   MutexLock lock(mutex_);
-  RegionNumbers& numbers = format == kSizesFormat ? sizes_ : loads_;
+  RegionNumbers& numbers = is_size ? sizes_ : loads_;
   while (reader.ok() && !reader.rest().empty()) {
     const RegionId region(reader.Varint());
-    const std::uint64_t number = reader.Varint();
+    const std::uint64_t number = reader.Varint() << (format == kSizesFormat ? 10 : 0);
     if (!reader.ok()) break;
     if (format == kLoadsFormat && number >= kTooBusyToMerge) busy_.Note(region, now);
     if (format == kScatterFormat) {
@@ -496,9 +506,13 @@ std::uint32_t Placement::NumberOf(const RegionNumbers& numbers, RegionId region)
   return found == numbers.end() ? 0 : found->second;
 }
 
-std::uint32_t Placement::SizeOf(RegionId region) const {
+std::uint64_t Placement::BytesOf(RegionId region) const {
   MutexLock lock(mutex_);
-  return NumberOf(sizes_, region);
+  return std::uint64_t{NumberOf(sizes_, region)} << 10;
+}
+
+std::uint32_t Placement::SizeOf(RegionId region) const {
+  return static_cast<std::uint32_t>(BytesOf(region) >> 20);
 }
 
 std::uint32_t Placement::LoadOf(RegionId region) const {

@@ -120,7 +120,8 @@ class Placement {
                                 std::size_t limit) const;
   // Without those that have gone, unless they are wanted.
   std::vector<StoreStatus> Stores(bool with_gone = false) const;
-  // In MiB, as its leader has told last.
+  // Return the size that the region's leader has reported last, in bytes and in whole MiB.
+  std::uint64_t BytesOf(RegionId region) const;
   std::uint32_t SizeOf(RegionId region) const;
   // In requests a second, likewise.
   std::uint32_t LoadOf(RegionId region) const;
@@ -170,8 +171,8 @@ class Placement {
   // A report of another node has come in.
   void OnReport(std::string_view payload);
   using RegionNumbers = std::map<RegionId, std::uint32_t>;
-  // How large regions are that are led here, in MiB.
-  void TellSizes(const RegionNumbers& mib);
+  // How large regions are that are led here, in KiB.
+  void TellSizes(const RegionNumbers& kib);
   // How many requests a second they serve.
   void TellLoads(const RegionNumbers& requests);
   // Their replicas are to go to stores of chance, so that neighbors do not share theirs.
