@@ -6,6 +6,7 @@
 #include <nlohmann/json.hpp>
 
 #include "base/json.h"
+#include "node/health_json.h"
 
 namespace rutile::cmd {
 namespace {
@@ -100,17 +101,19 @@ std::optional<NodeRest> FindRest(const std::string& cluster, const std::string& 
   return std::nullopt;
 }
 
-bool PrintCluster(const std::string& cluster) {
+void PrintCluster(const std::string& cluster) {
   const Json json = ParseJson<Json>(cluster);
   PrintNodes(json["nodes"]);
   PrintMoves(json);
   PrintStuck(json["nodes"]);
-  std::printf("\n%s\n", json["problems"].empty() ? "healthy" : "not healthy:");
-  for (const Json& problem : json["problems"]) {
-    std::printf("- %s: %s\n", problem["what"].get<std::string>().c_str(),
-                problem["do"].get<std::string>().c_str());
-  }
-  return json["problems"].empty();
+}
+
+std::string WithHealth(const std::string& cluster, const node::Health& health) {
+  using Ordered = nlohmann::ordered_json;
+  Ordered json = ParseJson<Ordered>(cluster);
+  const Ordered verdict = ParseJson<Ordered>(node::HealthJson(health));
+  for (const char* field : {"healthy", "problems", "warnings"}) json[field] = verdict[field];
+  return DumpJson(json);
 }
 
 }  // namespace rutile::cmd

@@ -5,6 +5,8 @@
 #include <string>
 #include <vector>
 
+#include "node/health.h"
+
 namespace rutile::cmd {
 
 // What a node still has, as the cluster's state says (JSON of node::ClusterJson).
@@ -25,8 +27,11 @@ struct NodeRest {
 // By its name, address or store id. Nothing: there is no such node.
 std::optional<NodeRest> FindRest(const std::string& cluster, const std::string& node);
 
-// Nodes, what is being moved, and what is wrong. Whether all is well.
-bool PrintCluster(const std::string& cluster);
+// Prints the nodes and what is being moved.
+void PrintCluster(const std::string& cluster);
+
+// Returns `cluster` with `health` in place of the verdict of the node that described it.
+std::string WithHealth(const std::string& cluster, const node::Health& health);
 
 // "3.4 GiB".
 std::string FormatSize(std::uint64_t bytes);

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "cmd/client_session.h"
+#include "cmd/cluster_health.h"
 #include "cmd/cluster_table.h"
 #include "cmd/commands.h"
 #include "env/posix/posix_clock.h"
@@ -207,14 +208,40 @@ int Run(const NodeFlags& flags, const NodeAction& action) {
   return kExitOk;
 }
 
+// Unlike AskForCluster(), this needs no leader of placement.
+Result<std::string> AskPrimaryForCluster(ClientSession& session, const ClientFlags& flags,
+                                         const ClusterHealth& cluster) {
+  const std::vector<std::string> addresses =
+      cluster.primary ? std::vector{cluster.members[*cluster.primary].address}
+                      : flags.EndpointList();
+  Status last;
+  for (const Result<std::string>& answer :
+       session.CallAll(addresses, "/rutile.Node/Cluster", "", Milliseconds(flags.timeout_ms))) {
+    StatusResponse response;
+    if (answer.ok() && response.ParseFromString(answer.value())) return response.json();
+    last =
+        answer.ok() ? Status(Code::kInternal, "the list of nodes cannot be read") : answer.status();
+  }
+  return last;
+}
+
 int List(const NodeFlags& flags) {
   const auto session = ClientSession::Open(flags.client);
   if (!session.ok()) return Fail(session.status());
-  const Result<std::string> cluster = AskForCluster(*session.value());
+  const Result<ClusterHealth> verdict =
+      AskHealth(*session.value(), flags.client, {.is_brief = true});
+  if (!verdict.ok()) return FailWithoutVerdict(verdict.status());
+  const Result<std::string> cluster =
+      AskPrimaryForCluster(*session.value(), flags.client, verdict.value());
   if (!cluster.ok()) return Fail(cluster.status());
-  if (!flags.as_json) return PrintCluster(cluster.value()) ? kExitOk : kExitUnhealthy;
-  PrintLine(cluster.value());
-  return kExitOk;
+  const node::Health& health = verdict.value().health;
+  if (flags.as_json) {
+    PrintLine(WithHealth(cluster.value(), health));
+  } else {
+    PrintCluster(cluster.value());
+    PrintHealth(health, DescribeWarnings(health));
+  }
+  return ExitCodeOf(health);
 }
 
 }  // namespace

@@ -1,6 +1,5 @@
 #include <CLI/CLI.hpp>
 #include <algorithm>
-#include <cmath>
 #include <cstdint>
 #include <cstdio>
 #include <ctime>
@@ -8,28 +7,26 @@
 #include <memory>
 #include <nlohmann/json.hpp>
 #include <optional>
-#include <set>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "base/json.h"
-#include "client/placement_calls.h"
 #include "cmd/client_session.h"
+#include "cmd/cluster_health.h"
 #include "cmd/commands.h"
 #include "cmd/hot_table.h"
 #include "cmd/node_status.h"
 #include "cmd/region_key.h"
 #include "cmd/replica_table.h"
 #include "mvcc/types.h"
+#include "node/health_json.h"
 #include "proto/pdpb.pb.h"
 
 namespace rutile::cmd {
 namespace {
 
 using Json = nlohmann::json;
-
-constexpr Duration kNodeTimeout = Seconds(2);
 
 struct NodeAnswer {
   std::string name = {};
@@ -39,11 +36,7 @@ struct NodeAnswer {
   std::string error = {};  // Why.
 };
 
-Result<std::vector<NodeAnswer>> AskAll(ClientSession& session, const ClientFlags& flags,
-                                       node::StatusScope scope) {
-  const Duration timeout = std::min(kNodeTimeout, Milliseconds(flags.timeout_ms));
-  RUTILE_ASSIGN_OR_RETURN(std::vector<MemberAnswer> members,
-                          AskMembers(session, flags, timeout, scope));
+std::vector<NodeAnswer> ParseAnswers(std::vector<MemberAnswer> members) {
   std::vector<NodeAnswer> nodes;
   for (MemberAnswer& member : members) {
     NodeAnswer& node = nodes.emplace_back();
@@ -59,101 +52,11 @@ Result<std::vector<NodeAnswer>> AskAll(ClientSession& session, const ClientFlags
   return nodes;
 }
 
-// The nodes whose wall clocks are off, as the first node says that was asked: all compare the same.
-void AddClockComplaints(const Json& status, std::vector<std::string>* complaints) {
-  for (const Json& member : status["members"]) {
-    // Absent in answers of earlier versions.
-    const Json off_by = member.value("clock_off_by_seconds", Json());
-    if (!off_by.is_number()) continue;
-    const auto seconds = off_by.get<double>();
-    char amount[32] = {};
-    std::snprintf(amount, sizeof amount, "%.1f s", std::abs(seconds));
-    complaints->push_back("the clock of node " + member["name"].get<std::string>() + " is " +
-                          amount + (seconds > 0 ? " ahead of" : " behind") +
-                          " the others': set it right, by NTP for example");
-  }
-}
-
-// A node with many replicas does not list those that are well. So one of its own may lead a region
-// that only others list.
-std::set<std::uint64_t> RegionsWithoutLeader(const std::vector<NodeAnswer>& nodes) {
-  std::set<std::uint64_t> brief_stores, led;
-  std::map<std::uint64_t, std::map<std::uint64_t, const Json*>> listed;  // By region and store.
-  for (const NodeAnswer& node : nodes) {
-    if (node.status.is_null()) continue;
-    const auto store = node.status["store_id"].get<std::uint64_t>();
-    if (node.status.contains("unlisted")) brief_stores.insert(store);
-    for (const Json& replica : node.status["replicas"]) {
-      const auto region = replica["region"].get<std::uint64_t>();
-      listed[region][store] = &replica;
-      if (replica["role"] == "leader") led.insert(region);
-    }
-  }
-  std::set<std::uint64_t> leaderless;
-  for (const auto& [region, by_store] : listed) {
-    bool may_be_led = led.contains(region);
-    for (const Json& member : by_store.begin()->second->value("members", Json::array())) {
-      const auto store = member["store"].get<std::uint64_t>();
-      may_be_led = may_be_led || (brief_stores.contains(store) && !by_store.contains(store));
-    }
-    if (!may_be_led) leaderless.insert(region);
-  }
-  return leaderless;
-}
-
-// What is wrong, each with what to do; empty when all is well.
-std::vector<std::string> Complaints(const std::vector<NodeAnswer>& nodes) {
-  std::vector<std::string> complaints;
-  for (const NodeAnswer& node : nodes) {
-    if (node.status.is_null()) {
-      complaints.push_back("node " + node.name + " at " + node.address + " does not answer (" +
-                           node.error + "): start it, or look at its log");
-      continue;
-    }
-    // Absent in answers of earlier versions.
-    if (const Json disk = node.status.value("disk", Json::object());
-        disk.contains("refuses_growth")) {
-      complaints.push_back("node " + node.name + " refuses writes that need space (" +
-                           disk["refuses_growth"].get<std::string>() +
-                           "): give its disk more space, or delete data");
-    }
-    for (const Json& what :
-         node.status.value("disk", Json::object()).value("damage", Json::array())) {
-      complaints.push_back("the disk of node " + node.name + " has damaged data (" +
-                           what.get<std::string>() +
-                           "): check the disk. If other nodes have replicas of the region, and can "
-                           "do without this one for a while, it gets the data from them by itself");
-    }
-    for (const Json& replica : node.status["replicas"]) {
-      if (replica.contains("poisoned")) {
-        complaints.push_back("the replica of region " + replica["region"].dump() + " on node " +
-                             node.name +
-                             " has found an error in its own state and stands still: "
-                             "its log names it");
-      }
-      if (replica.contains("impaired_until")) {
-        complaints.push_back("the disk of node " + node.name + " has lost entries of region " +
-                             replica["region"].dump() +
-                             ": its replica does not vote until the others have brought them "
-                             "back; check the disk");
-      }
-    }
-  }
-  const auto answered = std::find_if(nodes.begin(), nodes.end(),
-                                     [](const NodeAnswer& node) { return !node.status.is_null(); });
-  if (answered != nodes.end()) AddClockComplaints(answered->status, &complaints);
-  for (const std::uint64_t region : RegionsWithoutLeader(nodes)) {
-    complaints.push_back("region " + std::to_string(region) +
-                         " has no leader: a majority of its replicas must be running and able to "
-                         "talk to each other");
-  }
-  return complaints;
-}
-
 // Returns what deserves attention but does not make the cluster unhealthy. Nodes of earlier
 // versions report none of it.
-std::vector<std::string> StatusWarnings(const std::vector<NodeAnswer>& nodes) {
-  std::vector<std::string> warnings;
+std::vector<std::string> StatusWarnings(const std::vector<NodeAnswer>& nodes,
+                                        const node::Health& health) {
+  std::vector<std::string> warnings = DescribeWarnings(health);
   std::map<std::string, std::uint64_t> unsupported;
   for (const NodeAnswer& node : nodes) {
     if (node.status.is_null()) continue;
@@ -256,28 +159,28 @@ int RunStatus(StatusFlags flags) {
   if (Status status = FindRegion(*session.value(), &flags); !status.ok()) return Fail(status);
   const node::StatusScope scope{.is_brief = !flags.as_json && !flags.choice.all,
                                 .region = RegionId(flags.choice.region.value_or(0))};
-  const Result<std::vector<NodeAnswer>> nodes = AskAll(*session.value(), flags.client, scope);
-  if (!nodes.ok()) {
-    const int failed = Fail(nodes.status());
-    return client::IsDenial(nodes.status()) ? failed : kExitUnreachable;
-  }
-  const std::vector<std::string> complaints = Complaints(nodes.value());
-  const std::vector<std::string> warnings = StatusWarnings(nodes.value());
+  Result<ClusterHealth> cluster = AskHealth(*session.value(), flags.client, scope);
+  if (!cluster.ok()) return FailWithoutVerdict(cluster.status());
+  const node::Health health = cluster.value().health;
+  const std::vector<NodeAnswer> nodes = ParseAnswers(std::move(cluster).value().members);
+  const std::vector<std::string> warnings = StatusWarnings(nodes, health);
   if (flags.as_json) {
-    Json out = {
-        {"healthy", complaints.empty()}, {"complaints", complaints}, {"warnings", warnings}};
+    Json out = {{"healthy", health.healthy()},
+                {"complaints", DescribeProblems(health)},
+                {"problems", ParseJson<Json>(node::HealthJson(health))["problems"]},
+                {"warnings", warnings}};
     out["nodes"] = Json::array();
-    for (const NodeAnswer& node : nodes.value()) {
+    for (const NodeAnswer& node : nodes) {
       Json entry = {{"name", node.name}, {"address", node.address}, {"status", node.status}};
       if (!node.error.empty()) entry["error"] = node.error;
       out["nodes"].push_back(std::move(entry));
     }
     std::printf("%s\n", DumpJson(out, 2).c_str());
   } else {
-    PrintNodes(nodes.value());
-    PrintClusterVersion(nodes.value());
+    PrintNodes(nodes);
+    PrintClusterVersion(nodes);
     std::vector<ShownNode> shown;
-    for (const NodeAnswer& node : nodes.value()) {
+    for (const NodeAnswer& node : nodes) {
       if (!node.status.is_null()) shown.push_back({.name = node.name, .status = node.text});
     }
     if (flags.hot) {
@@ -287,13 +190,10 @@ int RunStatus(StatusFlags flags) {
                                        ": no node that answers has a replica of it"));
       return kExitUnreachable;
     }
-    PrintGarbage(nodes.value());
-    if (!warnings.empty()) std::printf("\nwarnings:\n");
-    for (const std::string& warning : warnings) std::printf("- %s\n", warning.c_str());
-    std::printf("\n%s\n", complaints.empty() ? "healthy" : "not healthy:");
-    for (const std::string& complaint : complaints) std::printf("- %s\n", complaint.c_str());
+    PrintGarbage(nodes);
+    PrintHealth(health, warnings);
   }
-  return complaints.empty() ? kExitOk : kExitUnhealthy;
+  return ExitCodeOf(health);
 }
 
 }  // namespace

@@ -5,6 +5,7 @@ rutile_library(node
           leader_handover.cc load_watch.cc node.cc placement_group.cc region_order.cc region_splitter.cc
           hot_ranges.cc merge_message.cc region_merger.cc status_json.cc
           move_history.cc peer_disks.cc stuck_operations.cc
+          health.cc health_json.cc health_monitor.cc health_report.cc region_survey.cc
   DEPS base codec env raft wal engine store kv placement
   LIBS nlohmann_json::nlohmann_json)
 
@@ -12,4 +13,5 @@ rutile_test(node
   SOURCES cluster_spec_test.cc identity_test.cc known_nodes_test.cc leader_handover_test.cc load_watch_test.cc
           hot_ranges_test.cc merge_message_test.cc placement_group_test.cc region_order_test.cc
           leader_tenure_test.cc move_history_test.cc stuck_operations_test.cc
+          health_report_test.cc health_test.cc region_survey_test.cc
   DEPS base codec env node placement store)

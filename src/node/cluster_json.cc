@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "base/json.h"
+#include "node/health_json.h"
 #include "node/load_watch.h"
 #include "node/stuck_operations.h"
 
@@ -18,7 +19,6 @@ namespace {
 using Json = nlohmann::ordered_json;
 using placement::Order;
 using placement::Picture;
-using placement::Planner;
 using placement::StoreState;
 
 constexpr std::uint64_t kMib = std::uint64_t{1} << 20;
@@ -50,7 +50,6 @@ class Description {
       : placement_(placement),
         drawn_(drawn),
         dead_after_(dead_after),
-        planner_(drawn.picture, drawn.under_way),
         stuck_(drawn.stores.size()) {}
 
   Json Build() {
@@ -68,8 +67,6 @@ class Description {
       if (json["moves"].size() == kMostListed) break;
       json["moves"].push_back(MoveJson(order));
     }
-    Complain();
-    json["problems"] = std::move(problems_);
     return json;
   }
 
@@ -78,19 +75,6 @@ class Description {
 
   const std::string& NameOf(Picture::StoreIndex store) const {
     return drawn_.stores[store].info.name;
-  }
-  std::string NamesOf(const std::vector<Picture::StoreIndex>& stores) const {
-    std::string names;
-    for (const Picture::StoreIndex store : stores)
-      names += (names.empty() ? "" : ", ") + NameOf(store);
-    return names;
-  }
-  std::vector<Picture::StoreIndex> SilentOf(const Picture::Region& region) const {
-    std::vector<Picture::StoreIndex> silent;
-    for (const Picture::StoreIndex store : region.replicas()) {
-      if (drawn_.picture.stores[store].is_silent) silent.push_back(store);
-    }
-    return silent;
   }
 
   void Count(std::uint32_t place) {
@@ -112,20 +96,13 @@ class Description {
       ++stuck.regions;
       if (stuck.why.size() < kMostListed) stuck.why.push_back({{"region", id}, {"why", why}});
     }
-    if (planner_.DelayOf(place) == Planner::Delay::kNoQuorum) {
-      without_quorum_.push_back(id);
-      for (const Picture::StoreIndex store : SilentOf(region)) {
-        if (std::ranges::find(missed_, store) == missed_.end()) missed_.push_back(store);
-      }
-    } else if (region.voters < std::min<std::size_t>(drawn_.picture.voters, 3)) {
-      ++few_replicas_;
-    }
   }
 
   Json NodeJson(std::size_t i) const {
     const placement::StoreStatus& store = drawn_.stores[i];
     const Picture::Store& drawn = drawn_.picture.stores[i];
     const DrawnCluster::Share& share = drawn_.shares[i];
+    const bool is_silent = drawn.is_silent || store.silent_for > kNodeDownAfter;
     Json json = {{"store_id", store.info.id.value()},
                  {"name", store.info.name},
                  {"address", store.info.address},
@@ -134,14 +111,14 @@ class Description {
                  {"zone", store.news.zone},
                  {"state", Name(store.state)},
                  {"health", drawn.state == State::kDead ? "dead"
-                            : drawn.is_silent           ? "silent"
+                            : is_silent                 ? "silent"
                                                         : "up"}};
     json["silent_seconds"] = store.silent_for ? Json(ToSeconds(*store.silent_for)) : Json(nullptr);
     json["is_placement_member"] = std::ranges::any_of(
         members_, [&](const placement::Member& member) { return member.store == store.info.id; });
     json["regions"] = share.regions;
     json["leaders"] = share.leaders;
-    json["bytes"] = share.mib * kMib;
+    json["bytes"] = share.bytes;
     json["free_bytes"] = store.news.free_mib * kMib;
     json["requests_per_second"] = store.news.load.requests_per_second;
     json["write_p99_seconds"] = MicrosToSeconds(store.news.load.write_p99_us);
@@ -174,83 +151,28 @@ class Description {
       return store == Picture::kNoStore ? Json(nullptr) : Json(NameOf(store));
     };
     return {{"region", drawn_.regions[order.region].region.id.value()},
-            {"bytes", drawn_.picture.regions[order.region].size_mib * kMib},
+            {"bytes", placement_.BytesOf(drawn_.regions[order.region].region.id)},
             {"from", name(order.from)},
             {"to", name(order.to)},
             {"why", why},
             {"stuck", operations_.WhyMoveIsStuck(order)}};
   }
 
-  void Problem(std::string what, std::string what_to_do) {
-    problems_.push_back({{"what", std::move(what)}, {"do", std::move(what_to_do)}});
-  }
-
-  void Complain() {
-    if (!without_quorum_.empty()) {
-      std::string some;
-      for (std::size_t i = 0; i < std::min<std::size_t>(without_quorum_.size(), 10); ++i) {
-        some += (i == 0 ? "" : ", ") + std::to_string(without_quorum_[i]);
-      }
-      if (without_quorum_.size() > 10) some += ", ...";
-      Problem(std::to_string(without_quorum_.size()) +
-                  " regions miss a majority of their replicas and do not serve: " + some,
-              "start " + NamesOf(missed_) + "; if they are lost for good, see `rutile recover`");
-    }
-    for (std::size_t i = 0; i < drawn_.stores.size(); ++i) ComplainOf(i);
-    if (few_replicas_ > 0) {
-      Problem(std::to_string(few_replicas_) + " regions have fewer than three replicas",
-              "let other nodes join (`rutile serve --join`), or start those that are silent");
-    }
-  }
-
-  void ComplainOf(std::size_t i) {
-    const placement::StoreStatus& store = drawn_.stores[i];
-    const Picture::Store& drawn = drawn_.picture.stores[i];
-    const std::string name = "node " + store.info.name;
-    if (drawn.state == State::kDead && drawn_.shares[i].regions > 0) {
-      Problem(name + " is dead; " + std::to_string(drawn_.shares[i].regions) +
-                  " regions still count on it",
-              stuck_[i].regions == 0
-                  ? "nothing: they get new replicas elsewhere"
-                  : "start it, or let another node join: " + std::to_string(stuck_[i].regions) +
-                        " of them cannot get a replica elsewhere");
-    } else if (drawn.state == State::kDead) {
-      Problem(name + " is dead, and nothing needs it",
-              "start it, or take it out: `rutile node remove " + store.info.name + "`");
-    } else if (drawn.is_silent) {
-      const auto minutes = std::chrono::duration_cast<std::chrono::minutes>(dead_after_).count();
-      Problem(name + " is silent", "start it; after " + std::to_string(minutes) +
-                                       " minutes of silence what it has is made anew elsewhere");
-    }
-    if (stuck_[i].regions > 0 && drawn.state != State::kDead) {
-      Problem(name + " is to leave, and " + std::to_string(stuck_[i].regions) +
-                  " regions cannot go elsewhere",
-              "see why: `rutile node list`");
-    }
-    if (drawn.free_mib > 0 && drawn.IsFull()) {
-      Problem("the disk of " + name + " is more than 85 % full",
-              "give it more space, or let another node join");
-    }
-  }
-
   const placement::Placement& placement_;
   const DrawnCluster& drawn_;
   const Duration dead_after_;
-  const Planner planner_;
   const StuckOperations operations_{drawn_};
   const std::vector<placement::Member> members_ = placement_.members();
   std::vector<Stuck> stuck_;  // In the order of stores.
-  std::vector<std::uint64_t> without_quorum_;
-  std::vector<Picture::StoreIndex> missed_;  // Whom they would need.
-  std::size_t few_replicas_ = 0;
-  Json problems_ = Json::array();
 };
 
 }  // namespace
 
 std::string ClusterJson(const placement::Placement& placement, const DrawnCluster& drawn,
-                        Duration dead_after, const std::vector<placement::NodeLoad>& history) {
+                        Duration dead_after, const Health& health,
+                        const std::vector<placement::NodeLoad>& history) {
   Json json = Description(placement, drawn, dead_after).Build();
+  json.update(ParseJson<Json>(HealthJson(health)));
   json["history"] = {{"seconds_apart", ToSeconds(LoadWatch::kEvery)},
                      {"requests_per_second", Json::array()},
                      {"write_p99_seconds", Json::array()},

@@ -5,14 +5,16 @@
 
 #include "base/time.h"
 #include "node/drawn_cluster.h"
+#include "node/health.h"
 #include "placement/placement.h"
 
 namespace rutile::node {
 
 // The whole cluster for people and tools: nodes with what they have, what is being moved and why,
-// and what is wrong, each with what to do; docs/operations/nodes.md. A node that was silent for
-// `dead_after` is dead. `history` is that of the load, by LoadWatch.
+// and its health; docs/operations/nodes.md. A node that was silent for `dead_after` is dead.
+// `history` is that of the load, by LoadWatch.
 std::string ClusterJson(const placement::Placement& placement, const DrawnCluster& drawn,
-                        Duration dead_after, const std::vector<placement::NodeLoad>& history);
+                        Duration dead_after, const Health& health,
+                        const std::vector<placement::NodeLoad>& history);
 
 }  // namespace rutile::node

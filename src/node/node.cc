@@ -5,6 +5,8 @@
 #include "kv/kv_state_machine.h"
 #include "kv/lock_handover.h"
 #include "node/cluster_json.h"
+#include "node/health_json.h"
+#include "node/health_monitor.h"
 #include "node/status_json.h"
 #include "placement/keyspace_gc.h"
 #include "store/disk_monitor.h"
@@ -98,6 +100,8 @@ store::Store::Observer Node::ObserverOf(const Environment& environment) {
       placement_->OnReport(datagram.payload);
     } else if (datagram.channel == placement::TimestampRelay::kChannel) {
       timestamps_->OnDatagram(from, datagram.payload);
+    } else if (datagram.channel == HealthMonitor::kChannel) {
+      health_->OnReport(from, datagram.payload);
     } else if (datagram.channel == Balancer::kChannel) {
       balancer_->OnOrder(datagram.payload);
     }
@@ -268,12 +272,22 @@ void Node::OpenUpkeep(const Environment& environment) {
                                    .clock = environment.clock,
                                    .logger = environment.logger},
       options_.comparison);
+  health_ = std::make_unique<HealthMonitor>(
+      HealthMonitor::Parts{.store = *store_,
+                           .placement = *placement_,
+                           .problems = problems_,
+                           .executor = control_,
+                           .clock = clock_,
+                           .logger = environment.logger,
+                           .process = environment.random.Next(),
+                           .is_replicas_chosen = options_.cluster.replicas != 0});
 }
 
 void Node::Start() {
   placement_->Start(options_.cluster.InitialRegions());
   merger_->Start();
   store_->Start();
+  health_->Start();
   garbage_->Start();
   comparison_->Start();
   splitter_->Start();
@@ -317,7 +331,7 @@ DrawnCluster Node::Draw() const {
 }
 
 std::string Node::DescribeCluster() const {
-  return ClusterJson(*placement_, Draw(), dead_after_, load_->History());
+  return ClusterJson(*placement_, Draw(), dead_after_, health_->Evaluate(), load_->History());
 }
 
 void Node::TransferLeadership(RegionId region, PeerId to) {
@@ -338,7 +352,8 @@ Status Node::Compact(engine::Family family, const engine::Bounds& bounds) {
 
 void Node::CollectStatus(UniqueFunction<void(std::string json)> done, StatusScope scope) {
   store_->CollectStatus(
-      [this, scope, done = std::move(done)](std::vector<store::ReplicaStatus> replicas) mutable {
+      [this, scope, health = HealthJson(health_->Evaluate()),
+       done = std::move(done)](std::vector<store::ReplicaStatus> replicas) mutable {
         done(StatusJson({.identity = options_.identity,
                          .placement = *placement_,
                          .disk = store_->disk(),
@@ -350,7 +365,8 @@ void Node::CollectStatus(UniqueFunction<void(std::string json)> done, StatusScop
                          .filtered = garbage_filter_->dropped(),
                          .hot = load_->Hot(),
                          .scope = scope,
-                         .process = process_status_()}));
+                         .process = process_status_(),
+                         .health_json = std::move(health)}));
       });
 }
 

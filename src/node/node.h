@@ -38,6 +38,8 @@ namespace rutile::node {
 // The version that stores report. Clients allow features by it.
 inline constexpr const char* kReportedVersion = "8.5.0";
 
+class HealthMonitor;
+
 // One node: a store with its regions, and placement's replica, put together from options and an
 // environment. It knows no flags, no gRPC and no signals, and has no globals, so that several fit
 // into one process.
@@ -131,6 +133,7 @@ class Node {
   const engine::KvEngine& engine() const { return *engine_; }
   // Where components report problems, which become part of the cluster's health.
   ProblemRegistry& problems() { return problems_; }
+  const HealthMonitor& health() const { return *health_; }
 
   // The state of this node as JSON: identity, members, and each replica with its cursors;
   // docs/operations/status.md. `done` runs on an executor of the node.
@@ -178,6 +181,7 @@ class Node {
   std::shared_ptr<RegionMerger> merger_;
   std::unique_ptr<Balancer> balancer_;
   std::unique_ptr<LoadWatch> load_;
+  std::unique_ptr<HealthMonitor> health_;
   std::unique_ptr<kv::GarbageCollector> garbage_;
   std::shared_ptr<kv::ReplicaComparison> comparison_;
 };

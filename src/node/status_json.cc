@@ -117,8 +117,8 @@ bool IsBehindOrWaits(const store::ReplicaStatus& replica) {
 }
 
 void AddReplicas(const StatusParts& parts, Json& json) {
-  constexpr std::size_t kMostListed = 1000;
-  const bool lists_all = !parts.scope.is_brief || parts.replicas.size() <= kMostListed;
+  constexpr std::size_t kMaxListedReplicas = 1000;
+  const bool lists_all = !parts.scope.is_brief || parts.replicas.size() <= kMaxListedReplicas;
   // Each kind has a limit of its own, so that none hides another.
   std::size_t broken = 0, leaderless = 0, behind = 0;
   std::size_t unlisted = 0, leads = 0, quiet = 0, bytes = 0;
@@ -126,9 +126,9 @@ void AddReplicas(const StatusParts& parts, Json& json) {
   for (const store::ReplicaStatus& replica : parts.replicas) {
     const RegionId id = replica.region.id;
     if (lists_all || id == parts.scope.region || id == store::kPlacementRegion ||
-        ((replica.impaired_until || !replica.poisoned.empty()) && ++broken <= kMostListed) ||
-        (replica.leader.IsZero() && ++leaderless <= kMostListed) ||
-        (IsBehindOrWaits(replica) && ++behind <= kMostListed)) {
+        ((replica.impaired_until || !replica.poisoned.empty()) && ++broken <= kMaxListedReplicas) ||
+        (replica.leader.IsZero() && ++leaderless <= kMaxListedReplicas) ||
+        (IsBehindOrWaits(replica) && ++behind <= kMaxListedReplicas)) {
       listed.push_back(ReplicaJson(replica));
       continue;
     }
@@ -155,6 +155,7 @@ std::string StatusJson(const StatusParts& parts) {
   json["placement_leader"] = leader ? Json(leader->name) : Json(nullptr);
   const std::uint64_t version = parts.placement.View()->cluster_version;
   const bool is_newest = version >= placement::cluster_version::kNewest;
+  json["health"] = ParseJson<Json>(parts.health_json);
   json["cluster_version"] = version;
   json["cluster_version_held_by"] = is_newest ? "" : parts.placement.AgreedVersion().held_by;
   json["members"] = Json::array();

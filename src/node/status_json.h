@@ -47,6 +47,7 @@ struct StatusParts {
   std::vector<HotRange> hot = {};
   StatusScope scope = {};
   ProcessStatus process = {};
+  std::string health_json = "{}";  // See HealthJson().
 };
 
 // One JSON object; docs/operations/status.md lists its fields. Keys in escaped form.

@@ -10,9 +10,6 @@ td.why { white-space: normal; }
 .disk { position: relative; width: 90px; height: 8px; border-radius: 4px; background: var(--line);
   overflow: hidden; }
 .disk i { position: absolute; inset: 0 auto 0 0; background: var(--bar); }
-.problem { margin-top: 10px; padding: 8px 12px; border: 1px solid var(--line); border-radius: 8px;
-  border-left: 4px solid var(--bad); background: var(--card); }
-.problem b { font-weight: 600; }
 .curves { display: grid; grid-template-columns: repeat(auto-fit, minmax(320px, 1fr)); gap: 14px; }
 figure { margin: 0; padding: 10px 14px; }
 figcaption { display: flex; justify-content: space-between; }
@@ -21,9 +18,10 @@ svg { display: block; width: 100%; height: 90px; margin-top: 6px; }
 )html";
 
 constexpr char kClusterBody[] =
-    R"html(<header><h1>Cluster</h1><span id="facts" class="dim"></span></header>
+    R"html(<header><h1>Cluster</h1><span id="verdict"></span>
+<span id="facts" class="dim"></span></header>
 <div id="error" class="problem"></div>
-<div id="problems"></div>
+<div id="problems"></div><div id="warnings"></div>
 <h2>Last hour</h2>
 <div class="curves"><figure class="card" id="requests"></figure>
 <figure class="card" id="latency"></figure><figure class="card" id="reads"></figure></div>
@@ -102,12 +100,11 @@ const show = (text) => {
   const c = JSON.parse(text), up = c.nodes.filter((n) => n.health === "up").length;
   // Larger than what a number of JavaScript holds.
   const id = /"cluster_id":\s*(\d+)/.exec(text)[1];
-  document.title = (c.problems.length ? "! " : "") + "Rutile";
+  document.title = (c.healthy ? "" : "! ") + "Rutile";
   $("facts").textContent = `${id} · ${up} of ${c.nodes.length} nodes up · ${count(c.regions)} ` +
       `regions, ${c.replicas} replicas each` +
       ` · ${c.placement_leader || "nobody"} leads placement`;
-  $("problems").replaceChildren(...c.problems.map((p) => make("div", { className: "problem" },
-      [make("b", { textContent: p.what }), ": " + p.do])));
+  showHealth(c);
   const h = c.history;
   curve("requests", "Requests a second", h.requests_per_second, h.seconds_apart, count);
   curve("latency", "99 of 100 writes take at most", h.write_p99_seconds, h.seconds_apart,

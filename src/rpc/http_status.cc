@@ -4,6 +4,7 @@
 #include <string>
 #include <utility>
 
+#include "node/health_monitor.h"
 #include "rpc/cluster_page.h"
 #include "rpc/http/server.h"
 #include "rpc/listener.h"
@@ -66,8 +67,10 @@ void AddStatusRoutes(HttpRouter& router, node::Node& node, std::function<bool()>
     };
   };
   get("/livez", RouteCost::kInstant, [](const HttpRequest&) { return PlainText(200, "ok\n"); });
-  get("/readyz", RouteCost::kInstant, [serving = std::move(serving)](const HttpRequest&) {
-    return serving() ? PlainText(200, "ok\n") : PlainText(503, "not serving\n");
+  get("/readyz", RouteCost::kInstant, [&node, serving = std::move(serving)](const HttpRequest&) {
+    if (!serving()) return PlainText(503, "not serving\n");
+    const std::string reason = node.health().NotReadyReason();
+    return reason.empty() ? PlainText(200, "ok\n") : PlainText(503, "not ready: " + reason + "\n");
   });
   get("/", RouteCost::kCompute, page(ClusterPage()));
   get("/node", RouteCost::kCompute, page(StatusPage()));

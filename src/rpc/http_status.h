@@ -37,7 +37,7 @@ struct HttpExtras {
 //   /config   settings that clients of TiKV look for: storage.api-version, storage.enable-ttl
 //   /debug/pprof/NAME?seconds=N  a profile
 //   /livez    200: the process answers
-//   /readyz   200 while it serves clients, else 503
+//   /readyz   200 while it serves clients and other nodes can rely on its replicas, else 503
 //
 // It listens for an HttpServer, the same stack that serves HTTP on the clients' port.
 class HttpStatusServer {

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include <string>
+#include <thread>
 #include <vector>
 
 #include "proto/rutile/node.pb.h"
@@ -96,7 +97,19 @@ TEST_F(HttpStatusTest, ClientsFindWhichKeysAStoreHolds) {
 
 TEST_F(HttpStatusTest, ReadinessFollowsTheNode) {
   const auto server = Start();
-  EXPECT_EQ(Get(*server, "/readyz").status, 200);
+  const auto await_status = [&](int status) {
+    while (Get(*server, "/readyz").status != status) std::this_thread::yield();
+  };
+  await_status(200);
+  node_.node().problems().Set(
+      "key", {.kind = "test", .severity = Problem::Severity::kNotReady, .what = "it is broken"});
+  await_status(503);
+  EXPECT_EQ(Get(*server, "/readyz").body, "not ready: it is broken\n");
+  EXPECT_THAT(Get(*server, "/metrics").body,
+              AllOf(HasSubstr("\nrutile_healthy 0\n"), HasSubstr("\nrutile_ready 0\n"),
+                    HasSubstr("rutile_health_problems{kind=\"test\"} 1\n")));
+  node_.node().problems().Clear("key");
+  await_status(200);
   serving_ = false;
   EXPECT_EQ(Get(*server, "/readyz").status, 503);
   EXPECT_EQ(Get(*server, "/livez").status, 200);

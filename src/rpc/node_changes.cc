@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "node/health_monitor.h"
 #include "placement/replacement.h"
 
 namespace rutile::rpc {
@@ -137,7 +138,15 @@ void SetReplicas(Placement& placement, std::uint64_t replicas, UniqueFunction<vo
     return done(Status(Code::kInvalidArgument, "a region has 1 to " + std::to_string(kMost) +
                                                    " replicas, not " + std::to_string(replicas)));
   }
-  Execute(placement, placement::SetReplicas{replicas}, std::move(done));
+  Execute(placement, placement::SetReplicas{replicas},
+          [&placement, done = std::move(done)](const Status& set) mutable {
+            if (!set.ok()) return done(set);
+            // Placement stores the default with the same command, so the choice needs a mark.
+            Execute(
+                placement,
+                placement::PutValue{.key = node::HealthMonitor::kReplicasChosenKey, .value = "1"},
+                std::move(done));
+          });
 }
 
 }  // namespace rutile::rpc

@@ -5,10 +5,13 @@
 
 #include <cstdint>
 #include <cstdio>
+#include <map>
 #include <memory>
+#include <string>
 #include <string_view>
 #include <utility>
 
+#include "node/health_monitor.h"
 #include "rpc/backup_metrics.h"
 
 namespace rutile::rpc {
@@ -115,6 +118,25 @@ void AddMemoryLocks(const kv::TxnScheduler& scheduler, Numbers* numbers) {
                {{"in", "log"}});
 }
 
+void AddHealth(const node::HealthMonitor& monitor, Numbers* numbers) {
+  const node::Health health = monitor.Evaluate();
+  numbers->Gauge("rutile_healthy", "1 if this node considers the cluster healthy.",
+                 health.healthy() ? 1 : 0);
+  numbers->Gauge("rutile_ready", "1 if other nodes can rely on this node's replicas.",
+                 monitor.NotReadyReason().empty() ? 1 : 0);
+  std::map<std::string, double> problems;
+  double warnings = 0;
+  for (const char* kind : node::problem_kind::kUnhealthy) problems[kind] = 0;
+  for (const auto& [problem, name] : health.problems) {
+    ++(problem.severity == Problem::Severity::kWarning ? warnings : problems[problem.kind]);
+  }
+  for (const auto& [kind, count] : problems) {
+    numbers->Gauge("rutile_health_problems", "Problems that make the cluster unhealthy, by kind.",
+                   count, {{"kind", kind}});
+  }
+  numbers->Gauge("rutile_health_warnings", "Problems that leave the cluster healthy.", warnings);
+}
+
 void AddPlacement(const placement::Placement& placement, Numbers* numbers) {
   numbers->Gauge("rutile_placement_is_leader", "1 on the node that leads placement.",
                  placement.IsLeader() ? 1 : 0);
@@ -171,6 +193,7 @@ std::string RenderNodeMetrics(node::Node& node) {
   numbers.Gauge(kRegions, kRegionsHelp, static_cast<double>(regions), {{"type", "region"}});
   numbers.Gauge(kRegions, kRegionsHelp, static_cast<double>(leaders), {{"type", "leader"}});
 
+  AddHealth(node.health(), &numbers);
   AddPlacement(node.placement(), &numbers);
   numbers.Gauge("rutile_log_pending_bytes", "Bytes handed to the log and not yet durable.",
                 static_cast<double>(node.store().pending_log_bytes()));

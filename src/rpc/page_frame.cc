@@ -36,6 +36,10 @@ td.n, th.n { text-align: right; }
 .tag { display: inline-block; padding: 0 8px; border-radius: 9px; font-size: 12px;
   border: 1px solid currentColor; }
 .good { color: var(--good); } .bad { color: var(--bad); } .wait { color: var(--wait); }
+.problem { margin-top: 10px; padding: 8px 12px; border: 1px solid var(--line); border-radius: 8px;
+  border-left: 4px solid var(--bad); background: var(--card); }
+.problem.warning { border-left-color: var(--wait); }
+.problem b { font-weight: 600; }
 )html";
 
 constexpr std::string_view kCommonScript = R"html("use strict";
@@ -56,6 +60,16 @@ const fill = (id, heads, rows, none) => {
     textContent: none, className: "dim", colSpan: heads.length })])];
   $(id).replaceChildren(head, ...rows);
 };
+// Shows the verdict in the element "verdict", and the reasons in "problems" and "warnings".
+const showHealth = (health) => {
+  const box = (className) => (p) => make("div", { className },
+      [make("b", { textContent: p.what }), p.do ? ": " + p.do : ""]);
+  $("verdict").replaceChildren(
+      health.healthy ? tag("cluster healthy", "good") : tag("cluster not healthy", "bad"), " ",
+      health.ready ? "" : tag("this node is not ready: " + health.not_ready_reason, "wait"));
+  $("problems").replaceChildren(...health.problems.map(box("problem")));
+  $("warnings").replaceChildren(...health.warnings.map(box("problem warning")));
+};
 // Shows what the node answers there, again and again.
 const follow = (path, show) => {
   const renew = async () => {
@@ -67,6 +81,7 @@ const follow = (path, show) => {
     } catch (error) {
       problem = "The node does not answer. What is below is old.";
     }
+    if (problem) $("verdict").replaceChildren(tag("health unknown", "wait"));
     $("error").textContent = problem;
     $("error").style.display = problem ? "block" : "none";
     setTimeout(renew, document.hidden ? 10000 : 2000);

@@ -17,8 +17,9 @@ details { margin-top: 28px; } summary { cursor: pointer; color: var(--dim); }
 )html";
 
 constexpr char kNodeBody[] =
-    R"html(<header><h1 id="name">Rutile</h1><span id="facts" class="dim"></span></header>
-<div id="error"></div>
+    R"html(<header><h1 id="name">Rutile</h1><span id="verdict"></span>
+<span id="facts" class="dim"></span></header>
+<div id="error"></div><div id="problems"></div><div id="warnings"></div>
 <h2>Members</h2><div class="card"><table id="members"></table></div>
 <h2>Replicas on this node <input id="find" placeholder="region or key" aria-label="Find"></h2>
 <div class="card"><table id="replicas"></table></div><p id="more" class="dim"></p>
@@ -93,6 +94,7 @@ const show = (text) => {
   const cluster = /"cluster_id":\s*(\d+)/.exec(text)[1];
   document.title = s.name + " · Rutile";
   $("name").textContent = s.name;
+  showHealth(s.health);
   $("facts").textContent = `store ${s.store_id} of cluster ${cluster} · up ` +
       span(s.uptime_seconds) + (s.placement_leader ? "" : " · placement has no leader");
   fill("members", ["Name", "Address", "#Store", "Version", "", "State"],

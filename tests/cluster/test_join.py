@@ -31,11 +31,15 @@ class Join(ClusterTest):
 
     def listed(self, at=None):
         """{name: what the cluster says of the node}"""
-        answer = self.assert_ok(run('node', 'list', '--json', at=at or self.at))
-        return {node['name']: node for node in json.loads(answer.stdout)['nodes']}
+        return {node['name']: node for node in self.described(at or self.at)['nodes']}
 
     def moves(self, at):
-        return json.loads(self.assert_ok(run('node', 'list', '--json', at=at)).stdout)['moves_under_way']
+        return self.described(at)['moves_under_way']
+
+    def described(self, at):
+        answer = run('node', 'list', '--json', at=at)
+        self.assertIn(answer.returncode, (0, 4), answer.stderr)
+        return json.loads(answer.stdout)
 
     def assert_all_there(self, at):
         self.assert_ok(run('scan', 'row', 'rox', '--limit', '1000', at=at), self.rows)

@@ -1,0 +1,126 @@
+"""`status`, `node list`, the status port and the metrics agree on health, and /readyz follows the replicas."""
+import json
+import lzma
+import os
+import pathlib
+import shutil
+import urllib.error
+
+from features import without
+from harness import ClusterTest, endpoints, free_port, page, run, wait_until
+
+PREVIOUS = pathlib.Path(__file__).resolve().parents[3] / 'shared/compat/e98c618/rutile.xz'
+COMMANDS = (('status',), ('status', '--json'), ('node', 'list'), ('node', 'list', '--json'))
+
+
+def exit_codes(at):
+    return {run(*command, at=at).returncode for command in COMMANDS}
+
+
+def kinds(at):
+    return {problem['kind'] for problem in json.loads(run('status', '--json', at=at).stdout)['problems']}
+
+
+def is_ready(node):
+    try:
+        return page(node.status_port, '/readyz') == b'ok\n'
+    except (urllib.error.URLError, ConnectionError):
+        return False
+
+
+class Health(ClusterTest):
+    def start(self, nodes):
+        for node in nodes:
+            node.status_port = free_port()
+            node.flags += ('--status-listen', f'127.0.0.1:{node.status_port}')
+            node.start()
+        for node in nodes:
+            node.await_listening()
+        return nodes
+
+    def await_healthy(self, at):
+        wait_until('all commands to say healthy', lambda: exit_codes(at) == {0})
+
+    def test_a_single_node_is_healthy_until_more_replicas_are_expected(self):
+        first, = self.start([self.node('first')])
+        self.await_healthy(first.address)
+        wait_until('n1 to be ready', lambda: is_ready(first))
+        second, = self.start([self.node('second', '--join', first.address, name='n2')])
+        wait_until('only the replicas to be missing', lambda: kinds(first.address) == {'under_replicated'})
+        self.assertEqual(exit_codes(first.address), {4})
+        self.assertIn('only 1 of 3 replicas', run('node', 'list', at=first.address).stdout)
+        wait_until('n2 to be ready', lambda: is_ready(second))
+        self.assert_ok(run('node', 'replicas', '1', at=first.address))
+        self.await_healthy(first.address)
+
+    def test_a_single_node_that_is_told_to_keep_three_replicas_is_not_healthy(self):
+        node = self.serving()
+        self.assert_ok(run('node', 'replicas', '3', at=node.address))
+        self.assertEqual(exit_codes(node.address), {4})
+
+    def test_too_few_replicas_and_dead_nodes(self):
+        nodes = self.start(self.cluster())
+        at = endpoints(nodes)
+        self.await_healthy(at)
+        self.assertIn(b'\nrutile_healthy 1\n', page(nodes[0].status_port, '/metrics'))
+
+        self.assert_ok(run('node', 'replicas', '5', at=at))
+        self.assertEqual(exit_codes(at), {4})
+        self.assertIn('only 3 of 5 replicas', run('status', at=at).stdout)
+        for node in nodes:
+            wait_until('the metric', lambda: b'rutile_health_problems{kind="under_replicated"} 1\n'
+                       in page(node.status_port, '/metrics'))
+            self.assertFalse(json.loads(page(node.status_port, '/cluster'))['healthy'])
+            self.assertFalse(json.loads(page(node.status_port, '/status'))['health']['healthy'])
+        self.assert_ok(run('node', 'replicas', '3', at=at))
+
+        nodes[2].kill()
+        self.assertEqual(exit_codes(at), {4})
+        wait_until('the replicas to be missed', lambda: 'under_replicated' in kinds(at))
+        wait_until('the survivors to be ready', lambda: is_ready(nodes[0]) and is_ready(nodes[1]))
+
+        nodes[1].kill()
+        self.assertEqual(exit_codes(nodes[0].address), {4})
+        wait_until('the majority to be missed', lambda: {'placement_unavailable', 'region_unavailable'} <= kinds(at))
+        wait_until('n1 not to be ready', lambda: not is_ready(nodes[0]))
+        self.assertEqual(page(nodes[0].status_port, '/livez'), b'ok\n')
+        self.assertEqual(exit_codes(nodes[0].address), {4})
+
+    def test_a_node_with_an_empty_disk_is_ready_only_when_another_may_stop(self):
+        nodes = self.start(self.cluster())
+        self.await_healthy(endpoints(nodes))
+        self.assert_ok(run('put', 'k', 'v', at=endpoints(nodes)))
+        nodes[2].kill()
+        shutil.rmtree(nodes[2].directory)
+        nodes[2].start()
+        wait_until('n3 to be ready', lambda: is_ready(nodes[2]))
+        nodes[0].kill()
+        self.assert_ok(run('put', 'k', 'w', '--timeout-ms', '60000', at=endpoints(nodes[1:])))
+
+    @without('tiny-regions')  # The test chooses its own region size.
+    def test_node_list_counts_the_data_of_small_regions(self):
+        node = self.serving('data', '--region-bytes', '65536')
+        rows = ''.join(f'row{i:04}\t{os.urandom(500).hex()}\n' for i in range(500))
+        self.assert_ok(run('batch-put', '-', at=node.address, stdin=rows))
+        wait_until('a size', lambda: json.loads(run('node', 'list', '--json', at=node.address).stdout)
+                   ['nodes'][0]['bytes'] > len(rows) / 4)
+
+    def test_a_rolling_upgrade_can_wait_for_health_and_readiness(self):
+        if not PREVIOUS.exists():
+            self.skipTest('../shared/compat is missing')
+        previous = pathlib.Path(self.path('previous'))
+        previous.write_bytes(lzma.decompress(PREVIOUS.read_bytes()))
+        previous.chmod(0o755)
+        nodes = self.cluster()
+        for node in nodes:
+            node.program = str(previous)
+        at = endpoints(self.start(nodes))
+        self.await_healthy(at)
+        for node in nodes:
+            node.stop()
+            self.assertEqual(exit_codes(at), {4})
+            node.program = None
+            node.start()
+            wait_until(f'{node.name} to be ready', lambda: is_ready(node))
+            self.await_healthy(at)
+            self.assertEqual('runs an earlier release' in run('status', at=at).stdout, node is not nodes[-1])
