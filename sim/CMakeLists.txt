@@ -34,6 +34,7 @@ rutile_library(sim
           scenario_cluster.cc scenario_cluster_nodes.cc scenario_cluster_regions.cc scenario_cluster_scale.cc scenario_cluster_verbs.cc scenario_core.cc scenario_core_conditions.cc
           scenario_core_faults.cc scenario_core_members.cc scenario_core_verbs.cc scenario_level.cc scenario_run.cc
           scenario_text.cc scenario_twin.cc scenario_words.cc
+          health_judge.cc
   DEPS base codec env raft raft_testing wal engine mvcc store kv placement client node rpc_services sim_oracle
        sim_picture)
 
@@ -41,6 +42,7 @@ rutile_test(sim
   SOURCES bit_rot_test.cc bounds_test.cc linearizability_test.cc balance_test.cc hot_ranges_test.cc join_test.cc membership_test.cc merge_judge_test.cc notice_judge_test.cc run_file_test.cc scenario_test.cc simulation_test.cc
           snapshot_isolation_test.cc space_test.cc transaction_records_test.cc
           control_test.cc
+          health_test.cc
   DEPS base codec engine mvcc sim)
 
 # The files of tests/scenarios.

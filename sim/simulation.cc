@@ -112,7 +112,7 @@ void Simulation::Violate(const std::string& what) {
 // longer than all that led there.
 bool Simulation::HasFailed() const {
   return has_violations() || !cluster_.violations().empty() || !monitor_.problems().empty() ||
-         !transactions_.problems().empty();
+         !transactions_.problems().empty() || !health_.problems().empty();
 }
 
 SimulationOutcome Simulation::Run() {
@@ -154,6 +154,7 @@ void Simulation::RunFaultyPhase() {
   const Buggify buggify(seed_, options_.buggify_percent);
   for (std::size_t i = 0; i < cluster_.size(); ++i) cluster_.Start(i);
   monitor_.Start();
+  health_.Start();
   registers_.Start();
   timestamps_.Start();
   transactions_.Start();
@@ -207,6 +208,7 @@ void Simulation::RunRecovery() {
   AwaitMoves();
   AwaitAgreement();
   outcome_.recovery = world_.Now() - healed;
+  AwaitHealth();
 }
 
 void Simulation::AwaitNormalLatency() {
@@ -282,6 +284,13 @@ void Simulation::AwaitAgreement() {
     }
     world_.RunFor(Milliseconds(50));
   }
+}
+
+void Simulation::AwaitHealth() {
+  constexpr Duration kLimit = Seconds(120);
+  if (HasFailed()) return;
+  health_.AwaitAgreement(kLimit);
+  AwaitAgreement();  // The balancer may have begun a move meanwhile.
 }
 
 // What the nodes have that were not lost: of each region of users' keys, all that are whole.
@@ -363,6 +372,7 @@ void Simulation::Finish() {
   };
   add(cluster_.violations());
   add(monitor_.problems());
+  add(health_.problems());
   add(registers_.Check());
   add(timestamps_.Check());
   add(transactions_.problems());

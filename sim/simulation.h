@@ -12,6 +12,7 @@
 #include "sim/cluster.h"
 #include "sim/compactions.h"
 #include "sim/garbage_workload.h"
+#include "sim/health_judge.h"
 #include "sim/monitor.h"
 #include "sim/nemesis.h"
 #include "sim/options.h"
@@ -112,6 +113,7 @@ class Simulation {
   void AwaitNormalLatency();
   void AwaitMoves();
   void AwaitAgreement();
+  void AwaitHealth();
   bool IsCollected();
   // Those that need not be there at the end.
   std::set<std::size_t> Missing() const;
@@ -131,6 +133,7 @@ class Simulation {
   World world_;
   Cluster cluster_;
   Monitor monitor_;
+  HealthJudge health_{world_, cluster_};
   RegisterWorkload registers_;
   TimestampWorkload timestamps_;
   TransactionWorkload transactions_;
