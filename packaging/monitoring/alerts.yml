@@ -3,6 +3,41 @@
 groups:
   - name: rutile
     rules:
+      - alert: RutileUnhealthy
+        expr: min(rutile_healthy) == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The cluster is not healthy; see rutile status"
+          runbook: docs/operations/alerts.md#rutileunhealthy
+      - alert: RutileKeysUnavailable
+        expr: min(sum by (instance) (rutile_health_problems{kind=~"region_unavailable|keys_unrouted"})) > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "Some keys have no leader and cannot be read or written"
+          runbook: docs/operations/alerts.md#rutilekeysunavailable
+      - alert: RutileUnderReplicated
+        expr: min(rutile_health_problems{kind="under_replicated"}) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "Regions have fewer replicas than configured"
+          runbook: docs/operations/alerts.md#rutileunderreplicated
+      - alert: RutileOperationStuck
+        expr: max(rutile_health_problems{kind="operation_stuck"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A move, merge, drain or removal makes no progress"
+          runbook: docs/operations/alerts.md#rutileoperationstuck
+      - alert: RutileNodeNotReady
+        expr: rutile_ready == 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is not ready; stop no other node"
+          runbook: docs/operations/alerts.md#rutilenodenotready
       - alert: RutileNodeDown
         expr: up{job="rutile"} == 0
         for: 2m

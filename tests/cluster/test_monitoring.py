@@ -19,6 +19,12 @@ ALERTS = re.findall(r'- alert: (\w+)\n +expr: (.*)', RULES.read_text())
 
 # For each alert, series that must set it off: a value a minute, in promtool's notation.
 TROUBLE = {
+    'RutileUnhealthy': {'rutile_healthy{instance="a"}': '0x150', 'rutile_healthy{instance="b"}': '1x150'},
+    'RutileKeysUnavailable': {'rutile_health_problems{instance="a",kind="keys_unrouted"}': '1x150',
+                              'rutile_health_problems{instance="a",kind="region_unavailable"}': '0x150'},
+    'RutileUnderReplicated': {'rutile_health_problems{kind="under_replicated"}': '1x150'},
+    'RutileOperationStuck': {'rutile_health_problems{kind="operation_stuck"}': '1x150'},
+    'RutileNodeNotReady': {'rutile_ready': '0x150'},
     'RutileNodeDown': {'up{job="rutile"}': '0x150'},
     'RutileSeveralNodesDown': {'up{job="rutile",instance="a"}': '0x150', 'up{job="rutile",instance="b"}': '0x150'},
     'RutileNodeSilent': {'rutile_member_silent_seconds{member="n1"}': '0+60x150'},
@@ -82,7 +88,7 @@ class Monitoring(ClusterTest):
     def test_all_that_is_asked_for_is_reported(self):
         _, ports = self.start_cluster()
         series = [line for line in fetch(ports[0], '/metrics').splitlines() if not line.startswith('#')]
-        self.assertEqual(len(PANELS), 32)
+        self.assertEqual(len(PANELS), 34)
         for query in QUERIES + [query for _, query in ALERTS]:
             asked = re.findall(r'\b((?:rutile|tikv|process)_\w+)(\{.*?\})?', query)
             self.assertTrue(asked or 'up{' in query, query)

@@ -40,7 +40,7 @@ class Pods(ClusterTest):
     def await_serving(self, count):
         def all_serve():
             listed = run('node', 'list', '--json', at=SERVICE)
-            nodes = json.loads(listed.stdout)['nodes'] if listed.returncode == 0 else []
+            nodes = json.loads(listed.stdout)['nodes'] if listed.returncode in (0, 4) else []
             return sum(node['state'] == 'serving' and node['health'] == 'up' for node in nodes) == count
         wait_until(f'{count} nodes that serve', all_serve)
 
