@@ -26,7 +26,7 @@ constexpr std::size_t kReplicas = 3;
 
 class Join : public ::testing::TestWithParam<std::uint64_t> {
  protected:
-  Join() {
+  explicit Join(Duration dead_after = Seconds(5)) : cluster_(world_, Options(dead_after)) {
     for (std::size_t i = 0; i < kFounders; ++i) cluster_.Start(i);
     monitor_.Start();
     registers_.Start();
@@ -34,7 +34,7 @@ class Join : public ::testing::TestWithParam<std::uint64_t> {
     world_.RunFor(Seconds(6));
   }
 
-  static Cluster::Options Options() {
+  static Cluster::Options Options(Duration dead_after) {
     Cluster::Options options;
     options.machines.resize(kMachines);
     options.founders = kFounders;
@@ -42,7 +42,7 @@ class Join : public ::testing::TestWithParam<std::uint64_t> {
       machine.disk.sync = {Microseconds(300), Milliseconds(2)};
     }
     options.wal.segment_bytes = 1 << 16;
-    options.balance = {.plan_every = Seconds(1), .dead_after = Seconds(5)};
+    options.balance = {.plan_every = Seconds(1), .dead_after = dead_after};
     return options;
   }
 
@@ -110,7 +110,7 @@ class Join : public ::testing::TestWithParam<std::uint64_t> {
 
   std::size_t joined_ = 0;  // The first ones that are no founders.
   World world_{GetParam()};
-  Cluster cluster_{world_, Options()};
+  Cluster cluster_;
   Monitor monitor_{world_, cluster_, Milliseconds(20)};
   RegisterWorkload registers_{world_, cluster_, {.timeout = Milliseconds(300)}};
   Splits splits_{world_, cluster_, {.interval = Seconds(1), .most_regions = 6}, GetParam()};
@@ -195,6 +195,47 @@ TEST_P(Join, NobodyKeepsCallingANodeThatWasRemoved) {
   EXPECT_LE(cluster_.network().counts().sent - before, 600u);
 }
 
+// No node is taken for dead during these tests, so only the decommission can move its replicas.
+class ReplacedDisk : public Join {
+ protected:
+  ReplacedDisk() : Join(Seconds(3600)) {}
+
+  bool IsGone(std::size_t node) {
+    return cluster_.AnyPlacement()->View()->StateOf(cluster_.store(node)) == StoreState::kGone;
+  }
+
+  const std::size_t old_ = GetParam() % kFounders;
+};
+
+TEST_P(ReplacedDisk, TheOldStoreIsRemovedLongBeforeItCountsAsDead) {
+  cluster_.CutPower(old_);
+  AwaitJoined(3);
+  cluster_.SetState(old_, StoreState::kLeaving);
+  ASSERT_TRUE(world_.RunUntil([&] { return IsGone(old_); }, Seconds(120))) << monitor_.Describe();
+  ExpectWell({old_});
+}
+
+// A second node fails during the replacement, and the old disk is needed for a majority after all.
+TEST_P(ReplacedDisk, TheOldDiskCanComeBackWhileItIsDecommissioned) {
+  const std::size_t second = (old_ + 1) % kFounders;
+  cluster_.CutPower(old_);
+  AwaitJoined(3);
+  cluster_.SetState(old_, StoreState::kLeaving);
+  world_.RunFor(world_.Between(Milliseconds(100), Seconds(4)));
+  cluster_.CutPower(second);
+  world_.RunFor(Seconds(5));
+  cluster_.Start(old_);
+  world_.RunFor(Seconds(10));
+  const auto completed = registers_.completed();
+  world_.RunFor(Seconds(10));
+  EXPECT_GT(registers_.completed(), completed);
+  cluster_.Start(second);
+  ASSERT_TRUE(world_.RunUntil([&] { return cluster_.was_removed(old_); }, Seconds(240)))
+      << monitor_.Describe();
+  ExpectWell({old_});
+}
+
+INSTANTIATE_TEST_SUITE_P(Seeds, ReplacedDisk, ::testing::Range(std::uint64_t{1}, std::uint64_t{4}));
 INSTANTIATE_TEST_SUITE_P(Seeds, Join, ::testing::Range(std::uint64_t{1}, std::uint64_t{9}));
 
 }  // namespace

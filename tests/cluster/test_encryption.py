@@ -2,6 +2,7 @@
 import os
 import pathlib
 import random
+import shutil
 
 from features import without
 from harness import ClusterTest, endpoints, run, wait_until
@@ -26,6 +27,7 @@ class Encryption(ClusterTest):
     def setUp(self):
         super().setUp()
         self.key = ('--encryption-key-file', self.file('key', FIRST + '\n'))
+        os.chmod(self.key[1], 0o600)
 
     def put(self, node, begin, end):
         self.assert_ok(run('batch-put', '-', *HEX, at=node.address, stdin=rows(begin, end)))
@@ -66,6 +68,63 @@ class Encryption(ClusterTest):
         for _ in range(2):
             self.assert_ok(run('scan', *HEX, at=node.start().await_listening().address), rows(0, 200))
             node.stop()
+
+    def status_text(self, node):
+        return run('status', at=node.address).stdout
+
+    def test_a_key_file_that_lost_the_key_is_reported_and_rotates_nothing(self):
+        node = self.serving('data', *self.key)
+        self.put(node, 0, 10)
+        for accident, why in ((lambda: self.file('key', ''), 'there is no key in it'),
+                              (lambda: os.remove(self.key[1]), 'No such file'),
+                              (lambda: self.file('key', SECOND), 'other keys only')):
+            accident()
+            wait_until(f'status to say {why}', lambda: why in self.status_text(node))
+            self.assertRegex(node.output(), f'ERROR.*could not restart.*{why}')
+            self.assertEqual(run('status', at=node.address).returncode, 4)
+        self.assert_error(run('config', 'check', '--data', node.directory, *self.key), 1, 'another key')
+        self.file('key', FIRST)
+        wait_until('health', lambda: run('status', at=node.address).returncode == 0)
+        os.remove(os.path.join(node.directory, 'KEYS'))
+        wait_until('KEYS to be rewritten', lambda: 'rewritten from memory' in node.output())
+        self.assertNotIn('is rotated', node.output())
+        node.kill()
+        self.assert_ok(run('scan', *HEX, at=node.start().await_listening().address), rows(0, 10))
+
+    def test_a_key_file_that_all_can_read_is_a_warning(self):
+        check = ('config', 'check', '--data', self.path('data'), *self.key)
+        self.assertNotIn('readable', self.assert_ok(run(*check)).stderr)
+        os.chmod(self.key[1], 0o644)
+        self.assertIn('readable by all users', self.assert_ok(run(*check)).stderr)
+        node = self.serving('data', *self.key)
+        self.assertIn('readable by all users', node.output())
+        wait_until('the warning', lambda: 'chmod o-rwx' in self.status_text(node))
+
+    def test_a_node_without_a_key_joins_only_when_allowed_and_can_decrypt_the_cluster(self):
+        old = self.serving('old', *self.key)
+        self.put(old, 0, 10)
+        self.assert_error(self.refused('--join', old.address, data='new'), 1,
+                          '--encryption-key-file', '--allow-unencrypted')
+        self.assertEqual(len(old.status()['members']), 1)
+        new = self.serving('new', '--join', old.address, '--allow-unencrypted', name='n2')
+        wait_until('the warning', lambda: 'n2 stores its data unencrypted' in self.status_text(old))
+        new.kill()
+        new.flags = ('--join', old.address)  # The flag is needed at the first start only.
+        new.start().await_listening()
+        self.assert_ok(run('node', 'replicas', '1', at=old.address))
+        self.assert_ok(run('node', 'remove', 'n1', at=endpoints([old, new])))
+        self.assert_ok(run('scan', *HEX, at=new.address), rows(0, 10))
+
+    def test_a_late_or_wiped_founder_needs_a_key_too(self):
+        first, second, third = self.cluster(*self.key)
+        for node in (first.start(), second.start()):
+            node.await_listening()
+        self.put(first, 0, 10)
+        for _ in ('late', 'wiped'):
+            self.assert_error(self.refused('--name', 'n3', *third.flags[:2], data='n3', listen=third.address), 1,
+                              '--allow-unencrypted')
+            third.start().await_listening().kill()
+            shutil.rmtree(third.directory)
 
     def test_a_cluster_is_encrypted_by_a_node_that_takes_the_place_of_another(self):
         old = self.serving('old', '--kept-log-entries', '1')

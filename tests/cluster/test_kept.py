@@ -146,8 +146,8 @@ class Kept(ClusterTest):
 
 @without(*NAMES)  # The playground configures its own nodes.
 class Playground(ClusterTest):
-    def start(self):
-        process = subprocess.Popen([harness.binary, 'playground', '--nodes', '3', '--dir', self.scratch],
+    def start(self, *flags):
+        process = subprocess.Popen([harness.binary, 'playground', '--nodes', '3', '--dir', self.scratch, *flags],
                                    stdout=subprocess.PIPE, text=True)
         self.addCleanup(process.stdout.close)
         self.addCleanup(lambda: process.poll() is None and process.kill())
@@ -166,6 +166,17 @@ class Playground(ClusterTest):
     def interrupt(self, process):
         process.send_signal(signal.SIGINT)
         self.assertEqual(process.wait(timeout=PATIENCE_SECONDS), 0)
+
+    def test_says_why_it_cannot_start(self):
+        process, at = self.start()
+        self.assert_error(run('playground', '--dir', self.scratch), 1, 'another playground', str(process.pid))
+        port = at.split(',')[0].split(':')[1]
+        self.assert_error(run('playground', '--dir', self.path('other'), '--base-port', port), 1,
+                          f'127.0.0.1:{port}', 'in use', '--base-port')
+        self.assertFalse(os.path.exists(self.path('other/ports')), 'the taken port was recorded')
+        self.interrupt(process)
+        self.assert_error(run('playground', '--dir', self.scratch, '--api-version', 'v2'), 3,
+                          'has exited', 'API version')
 
     def test_comes_back_with_its_data_and_tells_of_a_dead_node(self):
         process, at = self.start()

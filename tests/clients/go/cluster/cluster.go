@@ -185,6 +185,9 @@ func (c *Cluster) Restart(node *Node) error {
 	return nil
 }
 
+// Wipe deletes the data directory of a node that is down.
+func (c *Cluster) Wipe(node *Node) error { return os.RemoveAll(node.dataDir) }
+
 // Kill sends SIGKILL and waits until the process is gone. It returns the time just before the
 // signal.
 func (c *Cluster) Kill(node *Node) time.Time {

@@ -6,8 +6,10 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"net"
 	"os"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -101,6 +103,40 @@ func TestAllAreKilledUnderLoad(t *testing.T) {
 		t.Errorf("only %d writes were acknowledged: this is no load", len(acked))
 	}
 	readBack(t, acked)
+}
+
+// A client has cached a store as the leader, and finds another store at that address.
+func TestClientRecoversFromAReplacedDisk(t *testing.T) {
+	client := servers.Client(t)
+	key := []byte(keyPrefix)
+	put := func() error { return client.Put(t.Context(), key, key) }
+	cluster.Eventually(t, time.Minute, put)
+	node := mustRoute(t).LeaderNode
+	servers.Kill(node)
+	if err := servers.Wipe(node); err != nil {
+		t.Fatal(err)
+	}
+	if err := servers.Restart(node); err != nil {
+		t.Fatal(err)
+	}
+	cluster.Eventually(t, time.Minute, func() error {
+		conn, err := net.Dial("tcp", node.Addr)
+		if err != nil {
+			return err
+		}
+		conn.Close()
+		list, _ := servers.Run(t.Context(), "node", "list")
+		if !strings.Contains(list, node.Name+".replaced-") {
+			return fmt.Errorf("the old store is not being replaced yet:\n%s", list)
+		}
+		return nil
+	})
+	if err := put(); err != nil {
+		t.Errorf("put after the replacement: %v", err)
+	}
+	if err := client.Delete(t.Context(), key); err != nil {
+		t.Errorf("delete after the replacement: %v", err)
+	}
 }
 
 // readBack checks with a fresh client that each acknowledged write is there, with its value.

@@ -1,0 +1,90 @@
+"""An empty node replaces the store that had its name or address, and never one that is running or needed."""
+import json
+import os
+import shutil
+import signal
+
+from harness import PATIENCE_SECONDS, ClusterTest, endpoints, run, wait_until
+
+ROWS = ''.join(f'row{i:03}\t{i}\n' for i in range(100))
+
+
+class Replace(ClusterTest):
+    def start(self, *flags):
+        self.nodes = self.serving_cluster(*flags)
+        self.at = endpoints(self.nodes)
+        self.assert_ok(run('batch-put', '-', '--timeout-ms', '60000', at=self.at, stdin=ROWS))
+
+    def stores(self):
+        """Returns {name: node} as `node list` has it."""
+        listed = run('node', 'list', '--json', at=self.at).stdout
+        return {node['name']: node for node in json.loads(listed)['nodes']} if listed else {}
+
+    def successor(self, old, name):
+        """Returns an empty node at the address of `old`, not started yet."""
+        return self.node('new', '--join', self.nodes[0].address, name=name, port=old.port)
+
+    def assert_has_rows(self, at):
+        self.assert_ok(run('scan', 'row', 'rox', '--timeout-ms', '60000', at=at), ROWS)
+
+    def assert_exits(self, node, *words):
+        self.assertEqual(node.start().process.wait(timeout=PATIENCE_SECONDS), 1, node.output())
+        for word in words:
+            self.assertIn(word, node.output())
+
+    def test_a_founder_with_a_new_disk_is_replaced_by_its_usual_start_command(self):
+        self.start()
+        first, _, third = self.nodes
+        third.kill()
+        self.assert_error(run('node', 'remove', 'n3', at=self.at), 1, 'rutile serve --name n3 --join')
+        os.rename(third.directory, self.path('old-disk'))
+        third.start().await_listening()
+        self.assertIn('replaces a store', third.output())
+        self.assertNotIn('clock', third.output())
+        wait_until('the old store to be removed', lambda: set(self.stores()) == {'n1', 'n2', 'n3'})
+        self.assertGreaterEqual(self.stores()['n3']['store_id'], 1000)
+        wait_until('health', lambda: run('status', at=self.at).returncode == 0)
+
+        third.kill()
+        self.assert_exits(self.node('old-disk', *third.flags, name='n3', port=third.port), 'was removed from cluster')
+        # The new store restarts with the founders' list, and votes in placement and in the region.
+        third.start().await_listening()
+        first.kill()
+        self.assert_ok(run('put', 'k', 'v', '--timeout-ms', '60000', at=self.at))
+        self.assert_has_rows(self.at)
+
+    def test_a_node_whose_process_exists_is_not_replaced(self):
+        self.start()
+        third = self.nodes[2]
+        join = ('--join', self.nodes[0].address)
+        self.assert_error(self.refused(*join, '--name', 'n3'), 1, 'the cluster has a node n3', 'is running')
+        self.assert_error(self.refused(*join, '--name', 'n4', listen=third.address), 1, 'is running')
+        third.process.send_signal(signal.SIGSTOP)
+        self.addCleanup(third.process.send_signal, signal.SIGCONT)
+        self.assert_error(self.refused(*join, '--name', 'n3'), 1, 'without answering')
+        self.at = self.nodes[0].address
+        self.assertEqual({name: node['state'] for name, node in self.stores().items()},
+                         dict.fromkeys(('n1', 'n2', 'n3'), 'serving'))
+
+    def test_the_only_copy_is_not_given_up_and_its_disk_can_come_back(self):
+        self.start('--replicas', '1')
+        holder = self.nodes.pop(0)
+        wait_until('the route', lambda: self.stores()['n1']['leaders'] > 0)
+        holder.kill()
+        self.assert_exits(self.successor(holder, 'n4'), 'still needed', 'region 2', 'rutile recover n1')
+        self.assert_has_rows(holder.start().await_listening().address)
+        self.assertEqual(set(self.stores()), {'n1', 'n2', 'n3'})
+
+    def test_a_replacement_waits_for_a_majority_without_the_old_store(self):
+        self.start()
+        _, second, third = self.nodes
+        second.kill()
+        third.kill()
+        shutil.rmtree(third.directory)
+        new = self.successor(third, 'n4').start()
+        wait_until('the explanation', lambda: 'or start n2' in new.output())
+        self.assertIn('rutile recover n3 n2', new.output())
+        second.start()
+        new.await_listening()
+        self.assertEqual(self.stores()['n3']['state'], 'leaving')
+        self.assert_has_rows(self.at)
