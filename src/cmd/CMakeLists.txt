@@ -19,6 +19,7 @@ add_executable(rutile
 
   joining.cc loopback_check.cc own_address.cc peer_finder.cc
   cluster_health.cc
+  changed_list.cc joining.cc loopback_check.cc own_address.cc peer_finder.cc
   archive_loop.cc client_files.cc)
 target_link_libraries(rutile PRIVATE
   rutile_backup rutile_cop rutile_load rutile_sim rutile_rpc rutile_node rutile_client rutile_client_grpc rutile_options rutile_warnings

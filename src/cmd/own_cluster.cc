@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "cmd/changed_list.h"
 #include "cmd/joining.h"
 #include "cmd/own_address.h"
 #include "env/posix/posix_clock.h"
@@ -49,22 +50,6 @@ Result<OwnCluster> Remember(const Identity& identity, KnownNodes known, ServerOp
       .identity = identity};
 }
 
-// Returns whether --cluster lists the directory's own cluster, although not as it was founded: its
-// nodes have moved, or some were added or replaced.
-bool ListsKnownCluster(const node::ClusterSpec& listed, const Identity& identity,
-                       const KnownNodes& known, const ServerOptions& options) {
-  if (listed.api != identity.api || options.name != identity.name) return false;
-  bool has_known_peer = false;
-  bool has_moved = false;
-  for (const Member& node : known.nodes) {
-    const Member* entry = listed.Find(node.name);
-    if (entry == nullptr) continue;
-    has_known_peer = has_known_peer || node.store != identity.store;
-    has_moved = has_moved || entry->address != node.address;
-  }
-  return has_known_peer && (has_moved || options.cluster_token.empty());
-}
-
 }  // namespace
 
 bool RemembersOthers(const std::string& data) {
@@ -103,7 +88,7 @@ Result<OwnCluster> FindOwnCluster(const ClusterFinder& finder, ServerOptions* op
   }
   Result<Identity> established = node::EstablishIdentity(finder.files, own.cluster, options->name);
   if (!established.ok() && has_others &&
-      ListsKnownCluster(own.cluster, identity.value(), known.value(), *options)) {
+      ListsKnownCluster(finder.files, own.cluster, identity.value(), known.value(), *options)) {
     return Remember(identity.value(), std::move(known).value(), options);
   }
   RUTILE_ASSIGN_OR_RETURN(own.identity, std::move(established));

@@ -13,6 +13,7 @@
 #include "client/garbage_keeper.h"
 #include "client/region_calls.h"
 #include "cmd/certificate_watch.h"
+#include "cmd/changed_list.h"
 #include "cmd/data_encryption.h"
 #include "cmd/diagnosis.h"
 #include "cmd/election_timeout_file.h"
@@ -380,8 +381,9 @@ Status Server::Parts::FindCluster(const Process& process) {
                              .pause = process.pause};
   RUTILE_ASSIGN_OR_RETURN(OwnCluster own, FindOwnCluster(finder, &options_));
   RUTILE_RETURN_IF_ERROR(CheckIsWanted(finder, own, options_));
-  // A node must start on a full disk, too. Without the file it only keeps its earlier address.
+  // A node must start on a full disk, too. These files only help with a later move.
   static_cast<void>(SaveOwnAddress(files_, options_));
+  static_cast<void>(SaveClusterToken(files_, options_));
   cluster_ = std::move(own.cluster);
   identity_ = std::move(own.identity);
   MutexLock lock(nodes_mutex_);

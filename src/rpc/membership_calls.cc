@@ -130,10 +130,12 @@ class JoinCall : public std::enable_shared_from_this<JoinCall> {
     if (why.empty() && request_.needs_unencrypted_cluster()) why = WhyNotUnencrypted(stores_);
     if (!why.empty() || request_.is_query()) return End(why);
     response_->set_warning(WarningOf(stores_, placement_.self(), request_));
+    // This needs no quorum, so the node also learns what is wrong when there is none.
+    if (const Status planned = Plan(); !planned.ok()) return Fail(planned);
     placement_.ReachVersion(placement::cluster_version::kMoves,
                             [self = shared_from_this()](const Status& reached) {
                               if (!reached.ok()) return self->Fail(reached);
-                              self->Admit();
+                              self->info_.id.IsZero() ? self->GetId() : self->ExecuteFrom(0);
                             });
   }
 
@@ -181,16 +183,15 @@ class JoinCall : public std::enable_shared_from_this<JoinCall> {
     return guard_.Check(conflicts);
   }
 
-  void Admit() {
+  // Checks the node's name and address, and chooses the commands that register it.
+  Status Plan() {
     if (info_.id.IsZero() && info_.name.empty()) info_.name = ChooseName();
     // Nodes that the cluster began with may not be in placement's state yet.
     placement::State known;
     for (const placement::StoreStatus& store : stores_) known.stores[store.info.id] = store.info;
     const std::vector<placement::StoreStatus> conflicts = FindConflicts();
-    Status status = CheckJoiningNode(info_, known);
-    if (status.ok()) status = CheckConflicts(conflicts);
-    if (!status.ok()) return Fail(status);
-    if (info_.id.IsZero()) return GetId();
+    RUTILE_RETURN_IF_ERROR(CheckJoiningNode(info_, known));
+    RUTILE_RETURN_IF_ERROR(CheckConflicts(conflicts));
 
     std::set<StoreId> replaced;
     for (const placement::StoreStatus& store : conflicts) replaced.insert(store.info.id);
@@ -201,7 +202,7 @@ class JoinCall : public std::enable_shared_from_this<JoinCall> {
     } else {
       commands_ = {placement::AddStore{info_}};
     }
-    ExecuteFrom(0);
+    return {};
   }
 
   void GetId() {
