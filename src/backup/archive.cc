@@ -52,18 +52,28 @@ Result<std::uint64_t> Archive::Begin() {
 }
 
 Status Archive::End() {
-  RUTILE_ASSIGN_OR_RETURN(const std::vector<std::string> services, cluster_.KeepingServices());
-  if (std::ranges::find(services, Service()) != services.end()) {
+  RUTILE_ASSIGN_OR_RETURN(const auto services, cluster_.KeepingServices());
+  if (services.contains(Service())) {
     return cluster_.KeepVersions(Service(), 0, Duration());
   }
   const bool has_other = std::ranges::any_of(
-      services, [](const std::string& service) { return service.starts_with("archive-"); });
+      services, [](const auto& service) { return service.first.starts_with("archive-"); });
   return Status(Code::kNotFound,
                 "the cluster keeps no commits for a log backup to " +
                     repository_.storage().location() +
                     (has_other ? ", but it does for another location; spell the location as the "
                                  "log backup was started with it"
                                : "; it has already ended, or never ran"));
+}
+
+Status Archive::RenewBarrier() {
+  if (since_ != 0) return cluster_.KeepVersions(Service(), since_, options_.keep);
+  RUTILE_ASSIGN_OR_RETURN(const auto services, cluster_.KeepingServices());
+  const auto barrier = services.find(Service());
+  if (barrier == services.end()) return {};
+  Status renewed = cluster_.KeepVersions(Service(), barrier->second, options_.keep);
+  // If it has expired just now, Begin() reports the gap.
+  return renewed.code() == Code::kOutOfRange ? Status() : std::move(renewed);
 }
 
 Result<BackupManifest> Archive::AddSegment() {

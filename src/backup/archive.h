@@ -38,8 +38,8 @@ class Archive {
   // this location.
   Status End();
   // Makes the cluster keep the commits for the next segment for another `Options::keep`. It does
-  // not use the storage. Requires a successful Begin().
-  Status RenewBarrier() { return cluster_.KeepVersions(Service(), since_, options_.keep); }
+  // not use the storage. Before Begin(), it renews the barrier of an earlier run, if there is one.
+  Status RenewBarrier();
 
  private:
   using Marks = std::map<std::string, std::string>;  // By the range that was asked for.

@@ -125,12 +125,12 @@ Status Cluster::KeepVersions(const std::string& service, std::uint64_t timestamp
   return Status(Code::kOutOfRange, "the cluster no longer keeps the versions of that time");
 }
 
-Result<std::vector<std::string>> Cluster::KeepingServices() {
+Result<std::map<std::string, std::uint64_t>> Cluster::KeepingServices() {
   RUTILE_ASSIGN_OR_RETURN(const auto state, Ask<pdpb::GetGCStateResponse>(
                                                 "/pdpb.PD/GetGCState", pdpb::GetGCStateRequest()));
-  std::vector<std::string> services;
+  std::map<std::string, std::uint64_t> services;
   for (const pdpb::GCBarrierInfo& barrier : state.gc_state().gc_barriers()) {
-    services.push_back(barrier.barrier_id());
+    services[barrier.barrier_id()] = barrier.barrier_ts();
   }
   return services;
 }

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -43,8 +44,8 @@ class Cluster {
   // Keeps what readers at `timestamp` see from being collected for so long; zero: no more.
   // kOutOfRange: it is too late.
   Status KeepVersions(const std::string& service, std::uint64_t timestamp, Duration time);
-  // Returns the services for which the cluster currently keeps versions.
-  Result<std::vector<std::string>> KeepingServices();
+  // Returns the services for which the cluster currently keeps versions, with their timestamps.
+  Result<std::map<std::string, std::uint64_t>> KeepingServices();
   Result<std::vector<std::string>> Addresses();
   // None in API version V1.
   Result<std::vector<BackupKeyspace>> Keyspaces();

@@ -39,11 +39,9 @@ Status ArchiveLoop::Run() {
 Result<BackupManifest> ArchiveLoop::Attempt() {
   ReloadClientFiles();
   waiting_for_ = "the cluster";
-  if (checkpoint_) {
-    // The short timeout lets the next attempt pick up a certificate that was replaced too late.
-    RUTILE_RETURN_IF_ERROR(cluster_.Ping());
-    RUTILE_RETURN_IF_ERROR(archive_.RenewBarrier());
-  }
+  // The short timeout lets the next attempt pick up a certificate that was replaced too late.
+  RUTILE_RETURN_IF_ERROR(cluster_.Ping());
+  RUTILE_RETURN_IF_ERROR(archive_.RenewBarrier());
   waiting_for_ = "its next segment in " + repository_.storage().location();
   if (!checkpoint_) {
     RUTILE_ASSIGN_OR_RETURN(const std::uint64_t start, archive_.Begin());

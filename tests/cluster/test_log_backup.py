@@ -6,6 +6,7 @@ import re
 import subprocess
 
 import harness
+import wire
 from certificates import TlsTest
 from features import without
 from harness import free_port, page, wait_until
@@ -24,6 +25,10 @@ class LogBackup(BackupTest, TlsTest):
 
     def start_archive(self, at, *flags):
         self.assert_ok(self.backup('create', *flags, at=at))
+        self.launch_archive(at, *flags)
+        self.await_output('archived up to')
+
+    def launch_archive(self, at, *flags):
         with open(self.path('archive.log'), 'wb') as log:
             self.archive = subprocess.Popen(
                 harness.command('backup', 'archive', self.folder, '--every-seconds', '1', '--endpoint', at, *flags),
@@ -31,7 +36,6 @@ class LogBackup(BackupTest, TlsTest):
         self.addCleanup(self.archive.wait)
         self.addCleanup(self.archive.kill)
         self.read_up_to = 0
-        self.await_output('archived up to')
 
     def output(self):
         return pathlib.Path(self.path('archive.log')).read_text()
@@ -88,6 +92,31 @@ class LogBackup(BackupTest, TlsTest):
         self.write_keys('second')
         self.aws.fault = lambda request: False
         self.await_output('has resumed')
+        self.assert_nothing_is_lost(at)
+
+    def test_it_holds_back_gc_even_if_it_restarts_during_an_outage(self):
+        self.folder = 's3://bucket/cluster'
+        os.environ['AWS_MAX_ATTEMPTS'] = '1'
+        self.write_keys('first')
+        at = self.serving().address
+        self.assert_ok(self.backup('create', at=at))
+        self.assert_ok(self.backup('archive', '--once', at=at))
+
+        def barrier():
+            state = wire.fields(wire.fields(wire.call(at, '/pdpb.PD/GetGCState', b''))[2][0])
+            found, = (one for one in map(wire.fields, state[5]) if one[1][0].startswith(b'archive-'))
+            return found[1][0], found[2][0], found[3][0]
+
+        service, timestamp, _ = barrier()
+        wire.call(at, '/pdpb.PD/UpdateServiceGCSafePoint', wire.message((2, service), (3, 1000), (4, timestamp)))
+        self.assertLessEqual(barrier()[2], 1000)
+        self.aws.fault = lambda request: request.refuse(503, 'ServiceUnavailable')
+        self.commit_next(at)
+        self.launch_archive(at)
+        self.await_output('waiting for .*ServiceUnavailable')
+        self.assertEqual(barrier()[1], timestamp)
+        self.assertGreater(barrier()[2], 1000)
+        self.aws.fault = lambda request: False
         self.assert_nothing_is_lost(at)
 
     def test_it_renews_temporary_credentials(self):
