@@ -35,6 +35,7 @@ rutile_library(sim
           scenario_core_faults.cc scenario_core_members.cc scenario_core_verbs.cc scenario_level.cc scenario_run.cc
           scenario_text.cc scenario_twin.cc scenario_words.cc
           health_judge.cc
+          cluster_damage.cc scenario_cluster_damage.cc
   DEPS base codec env raft raft_testing wal engine mvcc store kv placement client node rpc_services sim_oracle
        sim_picture)
 

@@ -113,28 +113,16 @@ Result<std::unique_ptr<engine::KvEngine>> Cluster::OpenEngine(std::size_t node) 
   Process& process = processes_[node];
   RUTILE_ASSIGN_OR_RETURN(std::unique_ptr<engine::KvEngine> engine,
                           engine::OpenMemoryEngine(process.machine->disk(), "kv"));
-  auto damaged = std::make_unique<engine::DamagedEngine>(std::move(engine), process.damage);
-  process.engine = damaged.get();
+  SimFileSystem& disk = process.machine->disk();
+  // The damaged SSTs were moved aside with the rest of the engine.
+  if (disk.Exists("kv/damaged") && !disk.Exists("kv/image")) process.damage->clear();
+  RUTILE_ASSIGN_OR_RETURN(std::unique_ptr<engine::KvEngine> damaged,
+                          engine::WithDamagedSsts(std::move(engine), process.damage));
   return std::unique_ptr<engine::KvEngine>(std::make_unique<ObservedEngine>(
       std::make_unique<GuardedEngine>(std::move(damaged), *process.control),
       [this, node](const engine::WriteBatch& batch) {
         for (const WriteObserver& observer : write_observers_) observer(node, batch);
       }));
-}
-
-void Cluster::DamageRecord(std::size_t node, std::size_t choice) {
-  if (!is_up(node)) return;
-  std::vector<engine::Damage> records;
-  const auto snapshot = processes_[node].engine->GetSnapshot();
-  for (const engine::Family family :
-       {engine::Family::kDefault, engine::Family::kLock, engine::Family::kWrite}) {
-    const auto iterator = snapshot->NewIterator(family, {});
-    for (iterator->Seek(""); iterator->Valid(); iterator->Next()) {
-      const std::string key(iterator->key());
-      records.push_back({.family = family, .first = key, .last = key, .what = "a bad block"});
-    }
-  }
-  if (!records.empty()) processes_[node].damage->push_back(records[choice % records.size()]);
 }
 
 store::Store::Executors Cluster::NewExecutors(std::size_t node) {

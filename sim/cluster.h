@@ -77,10 +77,12 @@ class Cluster {
   // Both end it if it runs. Call them from events of the world, not from the node's own tasks.
   void Kill(std::size_t node);
   void CutPower(std::size_t node, Loss loss = Loss::kAny);
-  // One of the records that the node's engine has, chosen by `choice`, cannot be read any more.
+  // Damages an SST of the node's engine, and names it.
+  void DamageSst(std::size_t node, engine::DamagedSst sst);
+  // Damages an SST around one of the engine's records. `choice` decides which, and how.
   void DamageRecord(std::size_t node, std::size_t choice);
-  // So many of them are not replaced yet.
-  std::size_t damaged_records(std::size_t node) const { return processes_[node].damage->size(); }
+  // Returns the number of damaged SSTs and lost ranges that are not repaired yet.
+  std::size_t damaged_records(std::size_t node) const;
   // The power goes during the `changes`-th change of the disk from now.
   void CutPowerAfter(std::size_t node, std::uint64_t changes);
 
@@ -122,7 +124,6 @@ class Cluster {
     // Of the running process.
     std::unique_ptr<ControlGuard> control = {};
     std::unique_ptr<DirectoryLock> lock = {};
-    engine::KvEngine* engine = nullptr;          // The node's.
     std::unique_ptr<node::Node> recovered = {};  // Not begun yet.
     std::unique_ptr<node::Node> node = {};
     std::shared_ptr<Services> services =
@@ -160,6 +161,7 @@ class Cluster {
   std::vector<WriteObserver> write_observers_;
   std::vector<std::string> violations_;
   std::set<std::size_t> damaged_;
+  std::size_t damaged_ssts_ = 0;   // Numbers them.
   std::set<std::string> stopped_;  // What was said once is not said at every further start.
 };
 

@@ -263,6 +263,21 @@ void AddBadBlocks(Random& random, const FaultDraw& draw, std::size_t nodes, Dura
   SortByTime(script);
 }
 
+void AddSecondBadBlock(Random& random, std::size_t nodes, FaultScript* script) {
+  const auto first = std::ranges::find(*script, Fault::kBadBlock, &TimedFault::fault);
+  if (first == script->end() || nodes < 3) return;
+  const bool has_other_damage = std::ranges::any_of(*script, [&](const TimedFault& one) {
+    return KindOf(one.fault).is_lasting &&
+           (one.fault != Fault::kBadBlock || one.node != first->node);
+  });
+  if (has_other_damage) return;
+  TimedFault second = *first;
+  second.node = (first->node + 1 + random.Below(nodes - 1)) % nodes;
+  second.at += DrawSpan(random, Seconds(2));
+  script->push_back(second);
+  SortByTime(script);
+}
+
 std::string ToString(const TimedFault& fault) {
   const FaultKind& kind = KindOf(fault.fault);
   std::string text = SecondsText(fault.at) + " " + std::string(kind.name) + " ";

@@ -173,6 +173,9 @@ void AddLacks(Random& random, const FaultDraw& draw, std::size_t nodes, Duration
 // Likewise, `draw.bad_blocks`.
 void AddBadBlocks(Random& random, const FaultDraw& draw, std::size_t nodes, Duration time,
                   FaultScript* script);
+// Repeats the script's first bad block on a second node within two seconds, unless other faults
+// damage a disk for good. Each region of three voters then still has an intact replica.
+void AddSecondBadBlock(Random& random, std::size_t nodes, FaultScript* script);
 
 // As in "1.250000 kill n2 for 0.300000" or "3.000000 slow leader for 1.000000 executor=2
 // task-us=500"; times in seconds. What ParseFault takes.

@@ -135,6 +135,7 @@ FaultScript ScriptOf(std::uint64_t seed, const SimulationOptions& options) {
   AddLacks(lacks, options.faults, nodes, options.faulty_time, &script);
   SeededRandom blocks(seed ^ 0xBADB10C4ull);
   AddBadBlocks(blocks, options.faults, nodes, options.faulty_time, &script);
+  if (options.dead.empty()) AddSecondBadBlock(blocks, nodes, &script);
   return script;
 }
 

@@ -22,6 +22,7 @@ ClusterLevel::ClusterLevel() {
   AddClientVerbs();
   AddNetworkVerbs();
   AddDiskVerbs();
+  AddDamageVerbs();
   AddSpaceVerbs();
   AddPartVerbs();
   AddTimeVerbs();

@@ -61,6 +61,7 @@ class ClusterLevel final : public ScenarioLevel {
   void AddClientVerbs();
   void AddNetworkVerbs();
   void AddDiskVerbs();
+  void AddDamageVerbs();
   void AddSpaceVerbs();
   void AddPartVerbs();
   void AddTimeVerbs();

@@ -319,6 +319,7 @@ std::vector<std::string> ClusterLevel::conditions() const {
   return {
       "NODE.term|committed|applied|durable|last|base|match(NODE) OP VALUE   (of the users' region)",
       "NODE.segments OP VALUE   (files that the node's log is in)",
+      "NODE.damage OP VALUE   (damaged SSTs and lost ranges in the node's engine)",
       "NODE.regions OP VALUE   (of users' keys)",
       "NODE.leaders OP VALUE   (groups that it leads, placement's included)",
       "NODE.conf-version OP VALUE   (of the users' region; each membership change raises it)",
@@ -363,6 +364,10 @@ Result<ScenarioField> ClusterLevel::CompileField(std::size_t node, const std::st
       }));
     });
   }
+  if (field == "damage") {
+    return ScenarioField(
+        [this, node]() -> ScenarioValue { return cluster_->damaged_records(node - 1); });
+  }
   if (field == "regions") {
     return ScenarioField([this, node]() -> ScenarioValue { return RegionsOn(node); });
   }
@@ -390,7 +395,7 @@ Result<ScenarioField> ClusterLevel::CompileField(std::size_t node, const std::st
   } else {
     return ScenarioWords::Mismatch(
         "a field (term, committed, applied, durable, last, base, segments, regions, snapshots, "
-        "leaders, conf-version, role "
+        "leaders, conf-version, damage, role "
         "or match(NODE))",
         field);
   }

@@ -7,6 +7,7 @@ namespace rutile::codec {
 namespace {
 
 constexpr char kData = 'z';
+constexpr char kLostRange = 'L';
 constexpr char kPlacement = 'P';
 constexpr char kRegion = 'R';
 constexpr char kNode = 'S';
@@ -66,6 +67,12 @@ std::string PlacementKey(std::string_view name) {
 }
 std::string PlacementKeysBegin() { return std::string(1, kPlacement); }
 std::string PlacementKeysEnd() { return After(kPlacement); }
+
+std::string LostRangeKey(std::uint8_t family, std::string_view start) {
+  return std::string{kLostRange, static_cast<char>(family)}.append(start);
+}
+std::string LostRangeKeysBegin() { return std::string(1, kLostRange); }
+std::string LostRangeKeysEnd() { return After(kLostRange); }
 
 std::string NodeIdentityKey() { return {kNode, 'i'}; }
 

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstdint>
 #include <string>
 #include <string_view>
 
@@ -11,6 +12,7 @@ namespace rutile::codec {
 //
 //   families default, lock, write:  'z' + user's key
 //   family meta:
+//     'L' u8(family) start     a key range that was lost with a damaged SST
 //     'P' ...                  placement's state
 //     'R' u64be(region) 'a'    applied position of a region
 //     'R' u64be(region) 'd'    descriptor of a region
@@ -40,6 +42,10 @@ RegionId RegionOfTombstoneKey(std::string_view key);
 std::string PlacementKey(std::string_view name);
 std::string PlacementKeysBegin();
 std::string PlacementKeysEnd();
+
+std::string LostRangeKey(std::uint8_t family, std::string_view start);
+std::string LostRangeKeysBegin();
+std::string LostRangeKeysEnd();
 
 std::string NodeIdentityKey();
 

@@ -16,6 +16,7 @@ rutile_library(engine
     rocks/rocks_batch.cc rocks/rocks_borders.cc rocks/rocks_damage.cc rocks/rocks_engine.cc rocks/rocks_filter.cc rocks/rocks_health.cc
     rocks/rocks_listener.cc rocks/rocks_log.cc rocks/rocks_old_ranges.cc rocks/rocks_orphans.cc rocks/rocks_read.cc
     rocks/rocks_settings.cc rocks/rocks_space.cc rocks/rocks_status.cc rocks/rocks_tables.cc
+    lost_ranges.cc range_guard.cc rocks/rocks_meta_copies.cc rocks/rocks_sst_dropper.cc
   DEPS base codec env crypto
   LIBS ${rocksdb})
 
@@ -30,5 +31,6 @@ rutile_test(engine
     contract_test.cc contract_random_test.cc
     memory/memory_crash_test.cc memory/memory_engine_test.cc
     delete_range_test.cc rocks/rocks_borders_test.cc rocks/rocks_damage_test.cc rocks/rocks_engine_test.cc rocks/rocks_space_test.cc
+    lost_ranges_test.cc
   DEPS engine engine_testing
   LIBS ${rocksdb})

@@ -41,6 +41,9 @@ class ForwardingEngine : public KvEngine {
     return engine_->Compact(family, bounds);
   }
   std::vector<Damage> FindDamage() override { return engine_->FindDamage(); }
+  Status DropDamaged(const Damage& sst) override { return engine_->DropDamaged(sst); }
+  std::vector<UnreadableRange> LostRanges() const override { return engine_->LostRanges(); }
+  Status MarkLost(const UnreadableRange& range) override { return engine_->MarkLost(range); }
   Status Discard(Family family, const std::string& begin, const std::string& end) override {
     return engine_->Discard(family, begin, end);
   }

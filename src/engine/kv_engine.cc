@@ -42,6 +42,14 @@ void WriteBatch::Clear() {
   size_bytes_ = 0;
 }
 
+Status KvEngine::DropDamaged(const Damage& sst) {
+  return Status(Code::kUnimplemented, "this engine cannot drop an SST: " + sst.what);
+}
+
+Status KvEngine::MarkLost(const UnreadableRange& range) {
+  return Status(Code::kUnimplemented, "this engine does not track lost ranges: " + range.what);
+}
+
 Status KvEngine::Discard(Family family, const std::string& begin, const std::string& end) {
   WriteBatch batch;
   if (end == begin + '\0') {

@@ -133,12 +133,21 @@ class Borders {
   virtual std::vector<std::string> Between(std::string_view first, std::string_view last) const = 0;
 };
 
-// Somewhere between two keys, themselves included, a family cannot be read.
+// A damaged SST. Some of the keys from `first` to `last`, both included, cannot be read.
 struct Damage {
   Family family = Family::kDefault;
   std::string first = {};
   std::string last = {};
-  std::string what = {};  // For people: the file, and what is wrong with it.
+  std::string what = {};   // Names the file and the error.
+  std::uint64_t file = 0;  // Identifies the SST within the engine.
+};
+
+// The keys [begin, end) of a column family, whose reads fail with `what`. `end` is not empty.
+struct UnreadableRange {
+  Family family = Family::kDefault;
+  std::string begin = {};
+  std::string end = {};
+  std::string what = {};
 };
 
 // An ordered key-value engine without a log of its own: what was written since the last flush is
@@ -189,9 +198,19 @@ class KvEngine {
   // next few megabytes. Returns all known damage that is still there. Blocking; one thread at a
   // time.
   virtual std::vector<Damage> FindDamage() { return {}; }
-  // Lets go of [begin, end), damaged or not; an empty `end` means the end of the family. Not in one
-  // step: a crash, and whoever reads meanwhile, may find some of it gone and some not. Nor may a
-  // snapshot from before be read there any more: see HasSnapshotBefore(). Blocking.
+  // Removes an SST that FindDamage() has returned, without reading it. Its whole key range becomes
+  // a lost range. Returns kUnavailable if the SST is in use. Blocking.
+  virtual Status DropDamaged(const Damage& sst);
+  // Returns the ranges whose contents are unknown. Reads in them fail with kCorruption, also after
+  // a restart, until they are discarded.
+  virtual std::vector<UnreadableRange> LostRanges() const { return {}; }
+  // Makes `range` a lost range. This is durable with the next flush. Like DropDamaged() and
+  // Discard(), it may be called only by the thread that calls FindDamage().
+  virtual Status MarkLost(const UnreadableRange& range);
+  // Deletes [begin, end), which is then no longer lost; an empty `end` means the end of the family.
+  // Fails with kCorruption if a damaged SST has to be dropped first. It is not atomic: a crash or a
+  // concurrent reader may find the range partly deleted. Older snapshots must not read the range
+  // any more: see HasSnapshotBefore(). Blocking.
   virtual Status Discard(Family family, const std::string& begin, const std::string& end);
   // Only the part of that which takes no reading and writing, for who deletes the rest: older
   // versions of it may come to light.

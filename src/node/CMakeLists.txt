@@ -6,6 +6,7 @@ rutile_library(node
           hot_ranges.cc merge_message.cc region_merger.cc status_json.cc
           move_history.cc peer_disks.cc stuck_operations.cc
           health.cc health_json.cc health_monitor.cc health_report.cc region_survey.cc
+          engine_reset.cc
   DEPS base codec env raft wal engine store kv placement
   LIBS nlohmann_json::nlohmann_json)
 

@@ -5,6 +5,7 @@
 #include "kv/kv_state_machine.h"
 #include "kv/lock_handover.h"
 #include "node/cluster_json.h"
+#include "node/engine_reset.h"
 #include "node/health_json.h"
 #include "node/health_monitor.h"
 #include "node/status_json.h"
@@ -119,11 +120,15 @@ store::Store::Observer Node::ObserverOf(const Environment& environment) {
 }
 
 Result<std::unique_ptr<Node>> Node::Open(Options options, Environment environment) {
-  RUTILE_ASSIGN_OR_RETURN(std::unique_ptr<engine::KvEngine> engine, environment.open_engine());
+  // With fewer than three nodes, the others have no majority that could rebuild this one.
+  const bool has_peers = options.cluster.members.size() >= 3;
+  RUTILE_ASSIGN_OR_RETURN(
+      OpenedEngine engine,
+      OpenOrResetEngine(environment.files, environment.open_engine, has_peers, environment.logger));
   RUTILE_ASSIGN_OR_RETURN(wal::LogStreams::Opened opened, OpenLogs(&options, environment));
   std::unique_ptr<Node> node(new Node(std::move(options), environment));
   const Options& own = node->options_;
-  node->engine_ = std::move(engine);
+  node->engine_ = std::move(engine.engine);
   node->garbage_filter_ = std::make_shared<kv::GarbageFilter>(*node->engine_);
   node->engine_->SetFilter(node->garbage_filter_);
 
@@ -139,7 +144,8 @@ Result<std::unique_ptr<Node>> Node::Open(Options options, Environment environmen
                [state = node->placement_state_] {
                  return state->View()->cluster_version >= placement::cluster_version::kManyRegions;
                },
-           .check_quorum_space = std::bind_front(&PeerDisks::CheckQuorumSpace, &node->peer_disks_)},
+           .check_quorum_space = std::bind_front(&PeerDisks::CheckQuorumSpace, &node->peer_disks_),
+           .engine_history = engine.history},
           {.clock = environment.clock,
            .random = environment.random,
            .files = environment.files,
@@ -171,6 +177,10 @@ Result<std::unique_ptr<Node>> Node::Open(Options options, Environment environmen
       placement::Placement::Executors{.reports = node->control_, .requests = environment.requests});
   node->OpenServices(environment);
   node->OpenUpkeep(environment);
+  if (engine.history == store::EngineHistory::kRebuilding) {
+    FinishEngineResetLater(*node->store_, environment.files, *environment.executors.background,
+                           environment.logger);
+  }
   return node;
 }
 

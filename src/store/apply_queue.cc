@@ -101,7 +101,8 @@ class ApplyQueue::Batch final : public ApplyBatch {
     engine::WriteBatch current = TakeCurrent();
     changes_.Put(engine::Family::kMeta, codec::AppliedKey(queue_.options_.region),
                  EncodeApplied(reached_));
-    RUTILE_RETURN_IF_ERROR(Write());
+    // The engine reads the ranges that the batch deletes.
+    RUTILE_RETURN_IF_ERROR(queue_.NoteDamage(Write()));
     changes_ = std::move(current);
     complete_ = 0;
     // Whether the rest has some is not known.
@@ -325,11 +326,22 @@ void ApplyQueue::Fail(Status status, std::vector<Work> works, std::vector<Answer
   status = std::move(status).WithContext("region " + ToString(options_.region) + ": apply after " +
                                          ToString(applied_));
   if (met_damage_ && callbacks_.on_damage) {
+    is_stuck_ = true;
+    ReloadRegion();
     callbacks_.on_damage(status, /*is_stuck=*/true);
   } else {
     callbacks_.on_failure(status);
   }
   LeaveOut(std::move(works), std::move(answers));
+}
+
+// An install that failed may have written the snapshot's descriptor and some of its data. The
+// stored descriptor tells which keys have to be deleted with the replica.
+void ApplyQueue::ReloadRegion() {
+  const auto stored = engine_.Get(engine::Family::kMeta, codec::RegionKey(region_.id));
+  if (!stored.ok() || !stored.value()) return;
+  Result<Region> region = DecodeRegion(*stored.value());
+  if (region.ok()) region_ = std::move(region).value();
 }
 
 void ApplyQueue::TellRegion() {
@@ -389,7 +401,7 @@ Status ApplyQueue::Apply(std::vector<Work>& works, std::vector<Answer>& answers)
 void ApplyQueue::Share(Batch& batch, std::vector<Answer> answers) {
   auto written = [this, alive = owner_ ? owner_->lock() : nullptr, reached = batch.reached(),
                   answers = std::move(answers)](const Status& status) mutable {
-    if (!status.ok()) return Fail(status, {}, std::move(answers));
+    if (!status.ok()) return Fail(NoteDamage(status), {}, std::move(answers));
     applied_ = reached;
     callbacks_.on_applied(applied_.index);
     for (Answer& answer : answers) answer.done(std::move(answer.outcome));

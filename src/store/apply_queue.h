@@ -116,6 +116,8 @@ class ApplyQueue {
   MarksCache& marks() { return marks_; }  // Any thread.
   // The last snapshot that was installed since this was made; zero: none. Any thread.
   Index installed() const { return Index(installed_.load(std::memory_order_relaxed)); }
+  // Whether damaged data have ended applying for good. Any thread.
+  bool is_stuck() const { return is_stuck_.load(); }
   // How many records of transactions were written or removed since this was made. Any thread.
   std::uint64_t records_changed() const { return records_changed_.load(std::memory_order_relaxed); }
 
@@ -178,6 +180,7 @@ class ApplyQueue {
   Status EndInstall();
   void RemoveWhenDurable(const SnapshotFile& file);
   void Fail(Status status, std::vector<Work> works, std::vector<Answer> answers);
+  void ReloadRegion();
   Status LookNow(Batch& batch);
   // Returns `status`, which tells of reading what is stored.
   Status NoteDamage(Status status);
@@ -212,6 +215,7 @@ class ApplyQueue {
   MarksCache marks_;
   std::atomic<std::uint64_t> records_changed_ = 0;
   std::atomic<std::uint64_t> installed_ = 0;
+  std::atomic<bool> is_stuck_ = false;
 
   Mutex mutex_;
   std::vector<Work> waiting_ GUARDED_BY(mutex_);

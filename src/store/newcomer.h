@@ -28,6 +28,8 @@ struct Newcomer {
   std::optional<RecoveredReplica> recovered = {};
   // The log begins with a snapshot whose file is here: what it brings.
   std::optional<Region> brought = {};
+  // The engine was reset, so the log is of no use, and only a snapshot can bring the data.
+  bool has_lost_data = false;
   bool is_opened = false;  // The log is being emptied, for a replica that waits for its snapshot.
 };
 

@@ -75,6 +75,9 @@ struct RebuildQuery {
   PeerId peer = {};
   std::uint64_t number = 0;
 };
+// A query with this number only asks whether the leader has an intact copy. Its permit confirms
+// that, and does not allow the peer to start over.
+inline constexpr std::uint64_t kIntactCopyQuery = 0;
 // The others can do without it for a while.
 struct RebuildPermit {
   RegionId region = {};

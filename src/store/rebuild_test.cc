@@ -38,15 +38,39 @@ class Rebuild : public testing::SimulatedStores {
     processes_[i].damage->push_back(
         {.family = engine::Family::kDefault, .first = key, .last = key, .what = "a bad block"});
   }
+  // Damages a level 0 SST that has keys of the first two regions, in the block of put number 2.
+  void DamageShared(std::size_t i, int scrub_steps = 0) {
+    processes_[i].damage->push_back({.first = codec::DataKey(KeyOf(0) + "1"),
+                                     .last = codec::DataKey(KeyOf(1) + "x"),
+                                     .what = "a bad file",
+                                     .bad_key = codec::DataKey(KeyOf(0) + "2"),
+                                     .is_level0 = true,
+                                     .scrub_steps = scrub_steps});
+  }
+  // Starts two regions with some data, and returns the store that leads the first.
+  std::size_t BeginTwo() {
+    Begin(2);
+    PutSome(4);
+    AwaitLeaderOf(1);
+    return AwaitLeaderOf(0);
+  }
+  static Command SwapOfPut2() {
+    Command swap;
+    swap.mutations.push_back({.kind = Mutation::Kind::kCompareAndSwap,
+                              .key = KeyOf(0) + "2",
+                              .value = "new",
+                              .expected = std::string(50, 'v')});
+    return swap;
+  }
   // Whether store `i` has all that was put, and can read it.
   bool IsWhole(std::size_t i) {
     if (processes_[i].store == nullptr || !processes_[i].damage->empty()) return false;
-    if (store(i).log_totals().impaired > 0) return false;
+    if (store(i).IsRebuilding() || !store(i).damage().empty()) return false;
     const auto snapshot = processes_[i].engine->GetSnapshot();
     const auto iterator = snapshot->NewIterator(engine::Family::kDefault, {});
     int found = 0;
     for (iterator->Seek(""); iterator->Valid(); iterator->Next()) ++found;
-    return found == puts_;
+    return iterator->status().ok() && found == puts_;
   }
   bool BecomesWhole(std::size_t i) {
     return world_.RunUntil([&] { return IsWhole(i); }, Seconds(60));
@@ -130,13 +154,103 @@ TEST_F(Rebuild, WhoCannotApplyGetsItsDataAnew) {
   const std::size_t leader = AwaitLeaderOf(0);
   const std::size_t follower = (leader + 1) % kStores;
   Damage(follower, 2);
-  Command swap;
-  swap.mutations.push_back({.kind = Mutation::Kind::kCompareAndSwap,
-                            .key = KeyOf(0) + "2",
-                            .value = "new",
-                            .expected = std::string(50, 'v')});
-  ASSERT_TRUE(std::holds_alternative<CommandResult>(Run(leader, swap)));
+  ASSERT_TRUE(std::holds_alternative<CommandResult>(Run(leader, SwapOfPut2())));
   EXPECT_TRUE(BecomesWhole(follower));
+}
+
+TEST_F(Rebuild, ApplyMeetsASharedSstBeforeTheScrubber) {
+  const std::size_t leader = BeginTwo();
+  const std::size_t follower = (leader + 1) % kStores;
+  DamageShared(follower, /*scrub_steps=*/1000);
+  ASSERT_TRUE(std::holds_alternative<CommandResult>(Run(leader, SwapOfPut2())));
+  EXPECT_TRUE(BecomesWhole(follower));
+}
+
+TEST_F(Rebuild, RemovalMeetsASharedSstBeforeTheScrubber) {
+  const std::size_t leader = BeginTwo();
+  const std::size_t follower = (leader + 1) % kStores;
+  DamageShared(follower, /*scrub_steps=*/1000);
+  store(leader).ChangeMembers({.region = RegionOf(0)},
+                              {{MemberStep::Kind::kRemove, {.id = PeerOf(0, follower)}}},
+                              [](const ChangeOutcome&) {});
+  puts_ = 0;  // It keeps none of them.
+  EXPECT_TRUE(BecomesWhole(follower));
+  EXPECT_FALSE(store(follower).Gate(RegionOf(0)));
+}
+
+TEST_F(Rebuild, ASnapshotMeetsASharedSstOnBothSides) {
+  options_.kept_log_entries = 0;
+  const std::size_t leader = BeginTwo();
+  const std::size_t behind = (leader + 1) % kStores;
+  Kill(behind);
+  PutSome(4);
+  for (std::size_t i = 0; i < kStores; ++i) {
+    if (i == behind) continue;
+    ASSERT_TRUE(processes_[i].engine->Flush().ok());
+  }
+  world_.RunFor(Seconds(30));
+  DamageShared(leader, /*scrub_steps=*/1000);
+  DamageShared(behind, /*scrub_steps=*/1000);
+  Start(behind);
+  EXPECT_TRUE(BecomesWhole(behind));
+  EXPECT_TRUE(BecomesWhole(leader));
+}
+
+TEST_F(Rebuild, TwoStoresWithSharedSstsAreBothRepaired) {
+  BeginTwo();
+  for (std::size_t round = 0; round < 9; ++round) {
+    const std::size_t one = round % kStores;
+    const std::size_t other = (one + 1) % kStores;
+    DamageShared(one);
+    world_.RunFor(Milliseconds(450) * static_cast<int>(round));
+    DamageShared(other);
+    ASSERT_TRUE(BecomesWhole(one)) << round;
+    ASSERT_TRUE(BecomesWhole(other)) << round;
+  }
+}
+
+TEST_F(Rebuild, ARestartAtAnyPointContinuesTheRepairOfASharedSst) {
+  BeginTwo();
+  for (int moment = 0; moment < 40; ++moment) {
+    const std::size_t damaged = AwaitLeaderOf(1);
+    DamageShared(damaged);
+    ASSERT_TRUE(world_.RunUntil([&] { return processes_[damaged].damage->empty(); }, Seconds(30)));
+    world_.RunFor(Microseconds(25) * moment * moment);
+    Kill(damaged);
+    Start(damaged);
+    ASSERT_TRUE(BecomesWhole(damaged)) << moment;
+  }
+}
+
+TEST_F(Rebuild, NothingIsDroppedWhileEveryCopyIsDamaged) {
+  BeginTwo();
+  for (std::size_t i = 0; i < kStores; ++i) Kill(i);
+  for (std::size_t i = 0; i < kStores; ++i) DamageShared(i);
+  for (std::size_t i = 0; i < kStores; ++i) Start(i);
+  world_.RunFor(Seconds(60));
+  for (std::size_t i = 0; i < kStores; ++i) {
+    EXPECT_EQ(store(i).damage(), std::vector<std::string>{"a bad file"});
+    EXPECT_TRUE(processes_[i]
+                    .engine->Get(engine::Family::kDefault, codec::DataKey(KeyOf(0) + "3"))
+                    .value());
+  }
+}
+
+TEST_F(Rebuild, AnSstStaysWhileOneOfItsRegionsHasNoOtherReplica) {
+  const std::size_t leader = BeginTwo();
+  const std::size_t damaged = AwaitLeaderOf(1);
+  for (std::size_t i = 0; i < kStores; ++i) {
+    if (i == damaged) continue;
+    store(damaged).ChangeMembers({.region = RegionOf(1)},
+                                 {{MemberStep::Kind::kRemove, {.id = PeerOf(1, i)}}},
+                                 [](const ChangeOutcome&) {});
+    world_.RunFor(Seconds(2));
+  }
+  ASSERT_EQ(store(leader).WhatIsKnown(RegionOf(1)).peers.size(), 1u);
+  DamageShared(damaged);
+  world_.RunFor(Seconds(60));
+  EXPECT_EQ(processes_[damaged].damage->size(), 1u);
+  EXPECT_TRUE(processes_[damaged].engine->LostRanges().empty());
 }
 
 TEST_F(Rebuild, AReplicaAloneGoesOnWithWhatItHas) {

@@ -54,12 +54,26 @@ void RegionMap::Erase(RegionId region) {
   starts_.erase(start);
 }
 
-std::vector<RegionId> RegionMap::Between(std::string_view first, std::string_view last) const {
+std::vector<RegionId> RegionMap::Overlapping(std::string_view start, std::string_view end) const {
   std::vector<RegionId> regions;
-  for (auto span = FirstFrom(first); span != by_start_.end() && span->first <= last; ++span) {
+  for (auto span = FirstFrom(start); span != by_start_.end(); ++span) {
+    if (!end.empty() && span->first >= end) break;
     regions.push_back(span->second.region);
   }
   return regions;
+}
+
+std::vector<Region> RegionMap::Gaps(std::string_view start, std::string_view end) const {
+  std::vector<Region> gaps;
+  std::string from(start);
+  for (auto span = FirstFrom(start); span != by_start_.end(); ++span) {
+    if (!end.empty() && span->first >= end) break;
+    if (from < span->first) gaps.push_back({.start_key = from, .end_key = span->first});
+    from = span->second.end;
+    if (from.empty()) return gaps;
+  }
+  if (end.empty() || from < end) gaps.push_back({.start_key = from, .end_key = std::string(end)});
+  return gaps;
 }
 
 RegionId RegionMap::Before(RegionId region) const {

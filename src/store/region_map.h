@@ -34,8 +34,10 @@ class RegionMap {
   // When `region` is released, `heir` is widened before anybody else can claim the keys.
   void Bequeath(RegionId region, const Region& heir) { heirs_[region] = heir; }
 
-  // Those that have a key from `first` to `last`.
-  std::vector<RegionId> Between(std::string_view first, std::string_view last) const;
+  // Returns the regions that have a key in [start, end). An empty `end` means no upper bound.
+  std::vector<RegionId> Overlapping(std::string_view start, std::string_view end) const;
+  // Returns the parts of that range that no region has. Only their keys are set.
+  std::vector<Region> Gaps(std::string_view start, std::string_view end) const;
   // The region whose keys end where those of `region` begin; zero: none that is here.
   RegionId Before(RegionId region) const;
 

@@ -64,10 +64,14 @@ TEST(RegionMapTest, FindsWhoHasSomeOfARange) {
   ASSERT_TRUE(map.Claim(Of(3, "c", "m")));
   ASSERT_TRUE(map.Claim(Of(4, "a", "b")));
   using Ids = std::vector<RegionId>;
-  EXPECT_EQ(map.Between("b", "bz"), Ids());
-  EXPECT_EQ(map.Between("b", "c"), Ids{RegionId(3)});
-  EXPECT_EQ(map.Between("ab", "x"), (Ids{RegionId(4), RegionId(3), RegionId(2)}));
-  EXPECT_EQ(map.Between("l", "l"), Ids{RegionId(3)});
+  EXPECT_EQ(map.Overlapping("b", "c"), Ids());
+  EXPECT_EQ(map.Overlapping("b", "ca"), Ids{RegionId(3)});
+  EXPECT_EQ(map.Overlapping("ab", ""), (Ids{RegionId(4), RegionId(3), RegionId(2)}));
+  EXPECT_EQ(map.Overlapping("l", "la"), Ids{RegionId(3)});
+  const std::vector<Region> gaps = map.Gaps("ab", "d");
+  ASSERT_EQ(gaps.size(), 1u);
+  EXPECT_EQ(gaps[0].start_key + "-" + gaps[0].end_key, "b-c");
+  EXPECT_TRUE(map.Gaps("c", "l").empty());
 }
 
 // As a list of who has each of a few keys says it.

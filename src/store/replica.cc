@@ -256,7 +256,7 @@ void Replica::SetPriority() {
   if (disk_ != DiskCondition::kHealthy) {
     priority = kLateLogPriority - static_cast<std::int32_t>(disk_);
   }
-  if (rebuild_.is_damaged) priority = kDamagedPriority;
+  if (rebuild_.is_damaged()) priority = kDamagedPriority;
   Handle(raft_.SetPriority(parts_.clock.Now(), priority));
 }
 
@@ -658,6 +658,7 @@ void Replica::StartColdRead(const raft::ColdRead& read) {
 }
 
 void Replica::WantSnapshot(PeerId to) {
+  NoteSnapshotWanted(to);
   if (const std::optional<Peer> peer = addresses_.Find(to)) {
     return host_.SendSnapshot(region_id_, self_, *peer, raft_.term());
   }

@@ -76,8 +76,9 @@ class Replica final : public Ticker::Client, public std::enable_shared_from_this
   // The group goes on without this peer, for good: answers whoever waits for it, and takes no
   // further part. Host::OnRetired follows when all that is under way has ended.
   void Retire();
-  // Whether the disk has damaged its data. If so it gets them anew from its peers.
-  void OnDamage(bool is_damaged);
+  // Unless its data are intact, the replica gives up leadership and works towards a rebuild.
+  void OnDamage(DataState state);
+  bool is_stuck() const { return apply_.is_stuck(); }
   void OnRebuildQuery(StoreId from, const RebuildQuery& query);
   void OnRebuildPermit(const RebuildPermit& permit);
   void EvictLog(const Eviction& eviction);
@@ -170,9 +171,11 @@ class Replica final : public Ticker::Client, public std::enable_shared_from_this
 
   // --- replica_rebuild.cc
   void OnApplyDamage(const Status& status, bool is_stuck);  // On the apply executor.
-  void HeedDamage(bool is_damaged);
+  void SetDataState(DataState state);
   bool MayStartOver() const;
   void AskForRebuild();
+  void SendRebuildQuery();
+  void NoteSnapshotWanted(PeerId to);
   raft::HardState StateWithoutLog() const;  // What it has promised, for an empty log.
 
   // --- replica_memory.cc

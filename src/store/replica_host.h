@@ -49,6 +49,8 @@ class ReplicaHost {
   virtual void SendNews(StoreId to, PeerId peer, const Region& region) = 0;
   // Asks stores, which had members at least once, whether `self` is a member still.
   virtual void AskMembers(RegionId region, PeerId self, const std::vector<StoreId>& stores) = 0;
+  // The replica cannot apply its log any more, because of damaged data.
+  virtual void OnStuck(RegionId region) = 0;
   // Nothing of this replica is at work any more: it gives up its log and its data, and another
   // takes its place that begins with `state`.
   virtual void OnStartsOver(const Region& applied, PeerId self, const raft::HardState& state) = 0;

@@ -13,6 +13,7 @@
 #include "env/env.h"
 #include "raft/observer.h"
 #include "store/apply_group.h"
+#include "store/data_state.h"
 #include "store/data_watcher.h"
 #include "store/disk_condition.h"
 #include "store/disk_guard.h"
@@ -85,12 +86,15 @@ struct EndOfReplica {
 
 // Where a replica stands with damaged data, its own and those of its followers.
 struct Rebuild {
-  bool is_damaged = false;
-  bool cannot_apply = false;  // For that reason.
+  DataState data = DataState::kIntact;
+  bool is_damaged() const { return data != DataState::kIntact; }
+  bool is_asking = false;     // A timer repeats the RebuildQuery.
+  bool cannot_apply = false;  // An entry or a snapshot has met damage.
   bool starts_over = false;   // With a log and data that are empty.
   std::uint64_t number = 0;   // Of the last RebuildQuery.
   PeerId spared = {};         // Who was last given a RebuildPermit,
   Instant spared_until = {};  // and how long nobody else is.
+  Index spared_match = {};    // How far that peer's log reached then.
 };
 
 }  // namespace rutile::store

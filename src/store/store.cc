@@ -117,6 +117,7 @@ Result<std::unique_ptr<Store>> Store::Open(Options options, Parts parts,
 }
 
 void Store::Start() {
+  repair_.Start();
   parts_.transport.Start([this](StoreId from, std::string_view bytes) { Receive(from, bytes); });
   MutexLock lock(mutex_);
   started_ = true;
@@ -130,7 +131,6 @@ void Store::Start() {
   if (options_.replica.quiet_groups) beat_->Start();
   parts_.executors.background->PostAfter(kMaintainEvery, [this] { Maintain(); });
   disk_monitor_->Start();
-  parts_.executors.background->Post([this] { LookForDamage(); });
   parts_.executors.background->Post([this] { LookAfterNewcomers(); });
 }
 
@@ -397,7 +397,9 @@ void Store::Receive(StoreId from, std::string_view bytes) {
     if (const auto replica = Find(damaged->region)) replica->OnRebuildQuery(from, *damaged);
   } else if (const auto* permit = std::get_if<RebuildPermit>(&message)) {
     const std::shared_ptr<Replica> replica = Find(permit->region);
-    if (replica != nullptr && replica->self() == permit->peer) replica->OnRebuildPermit(*permit);
+    if (replica == nullptr || replica->self() != permit->peer) return;
+    if (permit->number == kIntactCopyQuery) return repair_.OnIntactCopy(permit->region);
+    replica->OnRebuildPermit(*permit);
   } else if (const auto* datagram = std::get_if<Datagram>(&message)) {
     if (observer_.on_datagram) observer_.on_datagram(from, *datagram);
     for (const auto& watcher : watchers()) watcher->OnDatagram(from, *datagram);

@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "base/mutex.h"
-#include "store/given_up_data.h"
+#include "store/damage_repair.h"
 #include "store/load_samples.h"
 #include "store/log_repair.h"
 #include "store/long_reads.h"
@@ -136,7 +136,9 @@ class Store final : private Replica::Host {
   std::optional<std::uint64_t> RecordsChanged(RegionId region) const;
   LogTotals log_totals() const;
   // What the disk has damaged and nothing has replaced yet; a line each.
-  std::vector<std::string> damage() const;
+  std::vector<std::string> damage() const { return repair_.Describe(); }
+  // Whether some replica has a log and has not got its data back yet.
+  bool IsRebuilding() const;
   // `peer`, if it is here, had other data at `at` than most: unless it has others by now, it gets
   // them anew, as if they were damaged.
   void OnDifference(RegionId region, PeerId peer, Index at);
@@ -188,13 +190,10 @@ class Store final : private Replica::Host {
   void DropPart(const Region& part);
 
   // --- store_rebuild.cc: what becomes of damaged data.
-  void LookForDamage();
-  void DiscardGivenUp();  // As far as it can go now.
-  // Like RemoveData(), of damaged data; then runs `done`. Waits for snapshots without the write of
-  // `since`; zero: for all that there are.
-  void DiscardData(RegionId region, std::vector<DataRange> ranges, Task done,
-                   std::uint64_t since = 0);
-  Status DiscardNow(RegionId region, const std::vector<DataRange>& ranges);
+  DamageRepair::Parts RepairParts();
+  DamageRepair::ReplicaFacts Inspect(RegionId region);
+  // Like RemoveData(), but leaves what damage keeps it from deleting to DamageRepair.
+  Status RemoveOrAbandonData(RegionId region, const std::vector<DataRange>& ranges);
   // All but `state`; `then` runs when that is durable.
   void EmptyLog(RegionId region, PeerId self, const raft::HardState& state, Task then);
   void RemoveDamaged(const Region& applied, PeerId self, const raft::HardState& state);
@@ -250,6 +249,7 @@ class Store final : private Replica::Host {
   void SendNews(StoreId to, PeerId peer, const Region& region) override;
   void AskMembers(RegionId region, PeerId self, const std::vector<StoreId>& stores) override;
   void OnRetired(PeerId self, const Region& applied, const Region& last, bool is_removed) override;
+  void OnStuck(RegionId region) override { repair_.OnDefect(region); }
   void OnStartsOver(const Region& applied, PeerId self, const raft::HardState& state) override;
 
   const Options options_;
@@ -267,8 +267,7 @@ class Store final : private Replica::Host {
   std::vector<std::unique_ptr<ApplyGroup>> apply_groups_;  // and for each of apply.
   std::unique_ptr<SnapshotSender> sender_;                 // Only on the background executor,
   std::unique_ptr<SnapshotReceiver> receiver_;             // as all up to the mutex.
-  GivenUpData given_up_;
-  bool awaits_others_ = false;
+  DamageRepair repair_{RepairParts()};
   std::atomic<std::uint64_t> changes_ = 0;
   LoadSamples samples_;
 
@@ -284,7 +283,6 @@ class Store final : private Replica::Host {
   std::map<RegionId, Tombstone> tombstones_ GUARDED_BY(mutex_);
   std::vector<std::weak_ptr<Watcher>> watchers_ GUARDED_BY(mutex_);
   std::weak_ptr<ReadAdmission> read_admission_ GUARDED_BY(mutex_);
-  std::vector<engine::Damage> damage_ GUARDED_BY(mutex_);
   std::map<RegionId, Index> differences_ GUARDED_BY(mutex_);  // See OnDifference().
   bool started_ GUARDED_BY(mutex_) = false;
   bool stopped_ GUARDED_BY(mutex_) = false;

@@ -36,6 +36,13 @@ bool MayCreate(raft::MessageType type) {
 void Store::ReceiveStray(StoreId from, Replica* replica, RaftEnvelope envelope) {
   const raft::Message& message = envelope.message;
   if (!MayCreate(message.type) || message.to.IsZero()) return;
+  if (replica == nullptr && options_.engine_history != EngineHistory::kComplete) {
+    // The peer may have been removed, and its tombstone lost with the engine. It would then help a
+    // stale member to a majority. Only a leader proves that the peer is wanted.
+    const bool is_election =
+        message.type == raft::MessageType::kPreVote || message.type == raft::MessageType::kVote;
+    if (is_election) return;
+  }
   if (replica == nullptr) return Welcome(from, std::move(envelope));
   if (message.to < replica->self()) {
     RUTILE_SOMETIMES(true, "store: a message for a peer that was here before another");
@@ -131,12 +138,7 @@ void Store::RemoveBuried(RegionId region, const Ending& ending, std::uint64_t si
     if (is_read || !status.ok()) break;
     status = parts_.engine.DropFiles(range.family, range.begin, range.end);
   }
-  if (status.ok()) status = RemoveData(region, ending.ranges);
-  if (status.code() == Code::kCorruption) {
-    given_up_.Add(region, ending.ranges,
-                  [this, region, ending] { EndDestruction(region, ending); });
-    return DiscardGivenUp();
-  }
+  if (status.ok()) status = RemoveOrAbandonData(region, ending.ranges);
   if (!status.ok()) {
     return OnFailure(std::move(status).WithContext("end of region " + ToString(region)));
   }

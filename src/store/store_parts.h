@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstdint>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -21,6 +22,15 @@
 
 namespace rutile::store {
 
+// Whether a store's engine was ever replaced by an empty one while its Raft log was kept.
+enum class EngineHistory : std::uint8_t {
+  kComplete,
+  // Logs may lack their data, and tombstones are missing.
+  kRebuilding,
+  // Only tombstones are missing.
+  kRebuilt,
+};
+
 struct StoreOptions {
   StoreId id = {};
   ReplicaOptions replica = {};
@@ -36,6 +46,7 @@ struct StoreOptions {
   // Returns an error if too few of the region's voters have disk space for a write that adds data.
   // Called on any thread. Null: only this store's disk is checked.
   std::function<std::optional<DiskFull>(const Region&, bool uses_reserve)> check_quorum_space = {};
+  EngineHistory engine_history = EngineHistory::kComplete;
 };
 
 struct StoreExecutors {

@@ -126,7 +126,8 @@ Status Store::Recovery::LoadRegions() {
   MutexLock lock(store_.mutex_);
   for (const Region& region : initial_) {
     // Where a first member was, and is no more, another may wait.
-    const bool begun = logs_.contains(region.id) || store_.tombstones_.contains(region.id);
+    const bool begun = logs_.contains(region.id) || store_.tombstones_.contains(region.id) ||
+                       store_.options_.engine_history != EngineHistory::kComplete;
     if (begun || regions_.contains(region.id) || region.PeerOn(store_.options_.id) == nullptr)
       continue;
     batch.Put(engine::Family::kMeta, codec::RegionKey(region.id), EncodeRegion(region));
@@ -166,8 +167,11 @@ Status Store::Recovery::RemoveLeftoverData() {
   }
   for (const Region& region : left) {
     RUTILE_SOMETIMES(true, "store: a crash came between a tombstone and the end of its data");
-    RUTILE_RETURN_IF_ERROR(
-        store_.DiscardNow(region.id, store_.options_.machine_of(region)->Ranges(region)));
+    const std::vector<DataRange> ranges = store_.options_.machine_of(region)->Ranges(region);
+    for (const DataRange& range : ranges) {
+      RUTILE_RETURN_IF_ERROR(store_.parts_.engine.DropFiles(range.family, range.begin, range.end));
+    }
+    RUTILE_RETURN_IF_ERROR(store_.RemoveOrAbandonData(region.id, ranges));
     regions_.erase(region.id);
   }
   return {};
@@ -271,6 +275,12 @@ Status Store::Recovery::OpenWithoutData(RegionId id, const wal::RegionLog& log) 
     RUTILE_SOMETIMES(is_part, "store: a crash came after a split, and before its data");
     if (is_part) return Keep(id, log, kFirstOfGroup);
     if (log.last == LogId()) return Keep(id, log, {});
+    if (store_.options_.engine_history == EngineHistory::kRebuilding) {
+      // The log stays as it is until another member of the region answers.
+      store_.newcomers_[id] = {
+          .self = log.peer, .recovered = RecoveredReplica{.log = log}, .has_lost_data = true};
+      return {};
+    }
     return Open({.id = id}, log.peer, &log);  // Says what is missing.
   }
   RUTILE_ASSIGN_OR_RETURN(const Region brought, ReadDescriptor(file, id));
@@ -313,7 +323,8 @@ Status Store::Recover(const std::map<RegionId, wal::RegionLog>& logs,
 Result<std::shared_ptr<Replica>> Store::MakeReplica(const Region& region, PeerId self,
                                                     const RecoveredReplica& recovered) {
   std::unique_ptr<StateMachine> machine = options_.machine_of(region);
-  RUTILE_RETURN_IF_ERROR(machine->Load(parts_.engine));
+  // A replica without data has nothing to load, and placement keeps serving its last state.
+  if (!region.IsWaiting()) RUTILE_RETURN_IF_ERROR(machine->Load(parts_.engine));
   const std::size_t lane = region.id.value();
   const Executors& executors = parts_.executors;
   return Replica::Create(

@@ -39,8 +39,9 @@ Result<std::shared_ptr<Replica>> Store::OpenPart(const Region& part, Newcomer* n
   const auto tombstone = tombstones_.find(part.id);
   const bool is_buried = tombstone != tombstones_.end() && peer->id <= tombstone->second.peer;
   const auto known = newcomers_.find(part.id);
-  // It has been told that it was removed, and goes.
-  const bool goes = known != newcomers_.end() && known->second.is_opened;
+  // It has been told that it was removed, and goes; or its log does not continue these data.
+  const bool goes =
+      known != newcomers_.end() && (known->second.is_opened || known->second.has_lost_data);
   if (is_buried || goes || replicas_.contains(part.id)) return std::shared_ptr<Replica>();
   if (known != newcomers_.end()) {
     *newcomer = std::move(known->second);
@@ -103,7 +104,7 @@ void Store::OnRegionApplied(const Region& region, const std::vector<Region>& par
 }
 
 void Store::DropPart(const Region& part) {
-  const Status status = RemoveData(part.id, options_.machine_of(part)->Ranges(part));
+  const Status status = RemoveOrAbandonData(part.id, options_.machine_of(part)->Ranges(part));
   if (!status.ok()) return OnFailure(status);
   MutexLock lock(mutex_);
   if (!replicas_.contains(part.id)) region_map_.Release(part.id);

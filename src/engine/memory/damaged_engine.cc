@@ -1,95 +1,140 @@
 #include "engine/memory/damaged_engine.h"
 
 #include <algorithm>
+#include <optional>
+#include <set>
 #include <utility>
+
+#include "engine/forwarding_engine.h"
+#include "engine/lost_ranges.h"
+#include "engine/range_guard.h"
 
 namespace rutile::engine {
 namespace {
 
-Status CheckReadable(const DamagedRanges& ranges, Family family, std::string_view key) {
-  for (const Damage& range : ranges) {
-    if (range.family == family && range.first <= key && key <= range.last) {
-      return Status(Code::kCorruption, range.what);
-    }
+class DamagedEngine final : public ForwardingEngine {
+ public:
+  DamagedEngine(std::unique_ptr<KvEngine> engine, std::shared_ptr<DamagedRanges> ssts)
+      : ForwardingEngine(std::move(engine)), ssts_(std::move(ssts)) {}
+
+  std::unique_ptr<const Snapshot> GetSnapshot() const override {
+    return std::make_unique<DamagedSnapshot>(ForwardingEngine::GetSnapshot(), *this);
   }
-  return {};
-}
-
-// Base: Cursor or Iterator.
-template <class Base>
-class DamagedCursor : public Base {
- public:
-  DamagedCursor(std::unique_ptr<Base> base, Family family, const DamagedRanges& ranges)
-      : base_(std::move(base)), family_(family), ranges_(ranges) {}
-
-  bool Valid() const override { return base_->Valid() && Here().ok(); }
-  void Seek(std::string_view key) override { base_->Seek(key); }
-  void Next() override { base_->Next(); }
-  std::string_view key() const override { return base_->key(); }
-  std::string_view value() const override { return base_->value(); }
-  Status status() const override { return base_->Valid() ? Here() : base_->status(); }
-
- protected:
-  Base& base() { return *base_; }
-
- private:
-  Status Here() const { return CheckReadable(ranges_, family_, base_->key()); }
-
-  const std::unique_ptr<Base> base_;
-  const Family family_;
-  const DamagedRanges& ranges_;
-};
-
-class DamagedIterator final : public DamagedCursor<Iterator> {
- public:
-  using DamagedCursor::DamagedCursor;
-  void SeekBefore(std::string_view key) override { base().SeekBefore(key); }
-  void Prev() override { base().Prev(); }
-};
-
-class DamagedSnapshot final : public Snapshot {
- public:
-  DamagedSnapshot(std::unique_ptr<const Snapshot> base, const DamagedRanges& ranges)
-      : base_(std::move(base)), ranges_(ranges) {}
 
   Result<std::optional<std::string>> Get(Family family, std::string_view key) const override {
-    RUTILE_RETURN_IF_ERROR(CheckReadable(ranges_, family, key));
-    return base_->Get(family, key);
+    RUTILE_RETURN_IF_ERROR(CheckKey(family, key));
+    return ForwardingEngine::Get(family, key);
   }
-  std::unique_ptr<Iterator> NewIterator(Family family, Bounds bounds) const override {
-    return std::make_unique<DamagedIterator>(base_->NewIterator(family, std::move(bounds)), family,
-                                             ranges_);
+
+  // The RocksDB engine reads a range in order to delete it.
+  Status Write(const WriteBatch& batch) override {
+    for (const WriteBatch::Change& change : batch.changes()) {
+      if (change.kind != WriteBatch::Kind::kDeleteRange) continue;
+      RUTILE_RETURN_IF_ERROR(
+          Guard(/*for_scans=*/true).Check(change.family, change.key, change.value));
+    }
+    return ForwardingEngine::Write(batch);
   }
-  std::unique_ptr<Cursor> NewVersionCursor() const override {
-    return std::make_unique<DamagedCursor<Cursor>>(base_->NewVersionCursor(), Family::kWrite,
-                                                   ranges_);
+
+  std::vector<Damage> FindDamage() override {
+    std::vector<Damage> found;
+    for (const DamagedSst& sst : *ssts_) {
+      const bool is_known = steps_.count(sst.what) >= static_cast<std::size_t>(sst.scrub_steps) ||
+                            suspects_.contains(sst.what);
+      if (is_known) {
+        found.push_back({sst.family, sst.first, sst.last, sst.what});
+      } else {
+        steps_.insert(sst.what);
+      }
+    }
+    return found;
+  }
+
+  Status DropDamaged(const Damage& damage) override {
+    const auto is_it = [&](const DamagedSst& sst) {
+      return sst.family == damage.family && sst.first == damage.first && sst.last == damage.last;
+    };
+    if (std::ranges::none_of(*ssts_, is_it)) return {};
+    WriteBatch batch;
+    batch.DeleteRange(damage.family, damage.first, damage.last + '\0');
+    batch.Put(damage.family, damage.last, "a value that the dropped SST had deleted");
+    RUTILE_RETURN_IF_ERROR(ForwardingEngine::Write(batch));
+    RUTILE_RETURN_IF_ERROR(Flush());
+    std::erase_if(*ssts_, is_it);
+    return {};
+  }
+
+  Status Discard(Family family, const std::string& begin, const std::string& end) override {
+    RUTILE_RETURN_IF_ERROR(DropFiles(family, begin, end));
+    return KvEngine::Discard(family, begin, end);  // NOLINT(bugprone-parent-virtual-call)
+  }
+
+  Status DropFiles(Family family, const std::string& begin, const std::string& end) override {
+    for (const DamagedSst& sst : DamagedRanges(*ssts_)) {
+      const bool is_inside = begin <= sst.first && (end.empty() || sst.last < end);
+      if (sst.family != family || sst.is_level0 || !is_inside) continue;
+      RUTILE_RETURN_IF_ERROR(DropDamaged({sst.family, sst.first, sst.last, sst.what}));
+    }
+    return ForwardingEngine::DropFiles(family, begin, end);
   }
 
  private:
-  const std::unique_ptr<const Snapshot> base_;
-  const DamagedRanges& ranges_;
+  class DamagedSnapshot final : public Snapshot {
+   public:
+    DamagedSnapshot(std::unique_ptr<const Snapshot> base, const DamagedEngine& engine)
+        : base_(std::move(base)), engine_(engine) {}
+
+    Result<std::optional<std::string>> Get(Family family, std::string_view key) const override {
+      RUTILE_RETURN_IF_ERROR(engine_.CheckKey(family, key));
+      return base_->Get(family, key);
+    }
+    std::unique_ptr<Iterator> NewIterator(Family family, Bounds bounds) const override {
+      std::unique_ptr<Iterator> iterator = base_->NewIterator(family, bounds);
+      if (engine_.ssts_->empty()) return iterator;
+      return engine_.Guard(/*for_scans=*/true)
+          .Guard(std::move(iterator), family, std::move(bounds));
+    }
+    std::unique_ptr<Cursor> NewVersionCursor() const override {
+      if (engine_.ssts_->empty()) return base_->NewVersionCursor();
+      return engine_.Guard(/*for_scans=*/true).GuardVersions(base_->NewVersionCursor());
+    }
+
+   private:
+    const std::unique_ptr<const Snapshot> base_;
+    const DamagedEngine& engine_;
+  };
+
+  Status CheckKey(Family family, std::string_view key) const {
+    return ssts_->empty() ? Status() : Guard(/*for_scans=*/false).CheckKey(family, key);
+  }
+
+  RangeGuard Guard(bool for_scans) const {
+    auto ranges = std::make_shared<RangeGuard::Ranges>();
+    for (const DamagedSst& sst : *ssts_) {
+      if (!sst.bad_key.empty()) {
+        ranges->push_back({sst.family, sst.bad_key, sst.bad_key + '\0', sst.what});
+      } else if (sst.is_level0 && for_scans) {
+        ranges->push_back({sst.family, "", "\xff", sst.what});
+      } else {
+        ranges->push_back({sst.family, sst.first, sst.last + '\0', sst.what});
+      }
+    }
+    return RangeGuard(std::move(ranges),
+                      [this](const UnreadableRange& range) { suspects_.insert(range.what); });
+  }
+
+  const std::shared_ptr<DamagedRanges> ssts_;
+  // The names of the SSTs on which a read has failed.
+  mutable std::set<std::string> suspects_;
+  // Holds an SST's name once for each call of FindDamage() that has missed it.
+  std::multiset<std::string> steps_;
 };
 
 }  // namespace
 
-DamagedEngine::DamagedEngine(std::unique_ptr<KvEngine> engine,
-                             std::shared_ptr<DamagedRanges> ranges)
-    : ForwardingEngine(std::move(engine)), ranges_(std::move(ranges)) {}
-
-std::unique_ptr<const Snapshot> DamagedEngine::GetSnapshot() const {
-  return std::make_unique<DamagedSnapshot>(ForwardingEngine::GetSnapshot(), *ranges_);
-}
-
-Result<std::optional<std::string>> DamagedEngine::Get(Family family, std::string_view key) const {
-  RUTILE_RETURN_IF_ERROR(CheckReadable(*ranges_, family, key));
-  return ForwardingEngine::Get(family, key);
-}
-
-Status DamagedEngine::Discard(Family family, const std::string& begin, const std::string& end) {
-  std::erase_if(*ranges_, [&](const Damage& range) {
-    return range.family == family && begin <= range.first && (end.empty() || range.last < end);
-  });
-  return ForwardingEngine::Discard(family, begin, end);
+Result<std::unique_ptr<KvEngine>> WithDamagedSsts(std::unique_ptr<KvEngine> engine,
+                                                  std::shared_ptr<DamagedRanges> damage) {
+  return TrackLostRanges(std::make_unique<DamagedEngine>(std::move(engine), std::move(damage)));
 }
 
 }  // namespace rutile::engine

@@ -4,26 +4,36 @@
 #include <string>
 #include <vector>
 
-#include "engine/forwarding_engine.h"
+#include "base/status.h"
+#include "engine/kv_engine.h"
 
 namespace rutile::engine {
 
-// What is damaged on a simulated disk. It outlives the process.
-using DamagedRanges = std::vector<Damage>;
-
-// Passes on to an engine of which some keys cannot be read, for simulated runs: whoever comes to
-// one of them fails. Of the thread that uses it.
-class DamagedEngine final : public ForwardingEngine {
- public:
-  DamagedEngine(std::unique_ptr<KvEngine> engine, std::shared_ptr<DamagedRanges> ranges);
-
-  std::unique_ptr<const Snapshot> GetSnapshot() const override;
-  Result<std::optional<std::string>> Get(Family family, std::string_view key) const override;
-  std::vector<Damage> FindDamage() override { return *ranges_; }
-  Status Discard(Family family, const std::string& begin, const std::string& end) override;
-
- private:
-  const std::shared_ptr<DamagedRanges> ranges_;
+// A damaged SST on a simulated disk.
+struct DamagedSst {
+  Family family = Family::kDefault;
+  // The SST's smallest and largest key. They may belong to different regions.
+  std::string first = {};
+  std::string last = {};
+  // Names the SST in errors.
+  std::string what = {};
+  // The only key whose data block is damaged. If it is empty, the index or the footer is damaged,
+  // and no key of the SST can be read.
+  std::string bad_key = {};
+  // RocksDB does not delete a level 0 file together with a range that contains it, and opens the
+  // file for every iterator of the column family.
+  bool is_level0 = false;
+  // How many calls of FindDamage() miss the SST after each start, unless a read fails on it.
+  int scrub_steps = 0;
 };
+
+// The damage on a simulated disk. It outlives the process.
+using DamagedRanges = std::vector<DamagedSst>;
+
+// Wraps `engine` so that it behaves as the RocksDB engine does with the SSTs in `damage`. Reads and
+// range deletions that reach a damaged block fail. Dropping an SST loses keys in its range and
+// brings back a deleted one, and lost ranges are tracked. Not thread-safe.
+Result<std::unique_ptr<KvEngine>> WithDamagedSsts(std::unique_ptr<KvEngine> engine,
+                                                  std::shared_ptr<DamagedRanges> damage);
 
 }  // namespace rutile::engine

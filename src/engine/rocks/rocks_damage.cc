@@ -1,7 +1,9 @@
 #include "engine/rocks/rocks_damage.h"
 
+#include <rocksdb/cache.h>
 #include <rocksdb/convenience.h>
 #include <rocksdb/db.h>
+#include <rocksdb/filter_policy.h>
 #include <rocksdb/metadata.h>
 #include <rocksdb/table.h>
 
@@ -10,6 +12,8 @@
 #include <optional>
 #include <utility>
 
+#include "engine/rocks/rocks_meta_copies.h"
+#include "engine/rocks/rocks_sst_dropper.h"
 #include "engine/rocks/rocks_status.h"
 
 namespace rutile::engine {
@@ -31,26 +35,36 @@ std::optional<std::uint64_t> TableNumberIn(const std::string& text) {
   return number;
 }
 
-rocksdb::Status VerifyTable(rocksdb::Env* env, const std::string& path) {
-  rocksdb::Options options;
-  options.env = env;
-  rocksdb::BlockBasedTableOptions table;
-  table.no_block_cache = true;  // It is about the disk, and the cache is for readers.
-  options.table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));
-  return rocksdb::VerifySstFileChecksum(options, rocksdb::EnvOptions(), path);
-}
-
-// Later versions of RocksDB have no such call.
-template <class Database>
-bool DropTable(Database& db, const std::string& name) {
-  if constexpr (requires { db.DeleteFile(name); }) {
-    return db.DeleteFile(name).ok();
-  } else {
-    return false;
-  }
+// Returns the key range of the files that can only be compacted, and so dropped, together with the
+// one at `index`: below level 0, the versions of one key may be spread over neighbors.
+std::pair<std::string, std::string> DropRangeOf(const rocksdb::LevelMetaData& level,
+                                                std::size_t index) {
+  const std::vector<rocksdb::SstFileMetaData>& files = level.files;
+  const auto continues = [&](std::size_t i) {
+    return level.level > 0 && i > 0 && i < files.size() &&
+           files[i - 1].largestkey == files[i].smallestkey;
+  };
+  std::size_t first = index;
+  std::size_t last = index;
+  while (continues(first)) --first;
+  while (continues(last + 1)) ++last;
+  return {files[first].smallestkey, files[last].largestkey};
 }
 
 }  // namespace
+
+rocksdb::Status VerifySst(rocksdb::Env& env, const std::string& path) {
+  rocksdb::BlockBasedTableOptions table;
+  // RocksDB's verification skips the partitions of a filter, so the reader is made to load them
+  // when it opens the file. The cache is private, so that every block comes from the disk.
+  table.block_cache = rocksdb::NewLRUCache(/*capacity=*/0, /*num_shard_bits=*/0);
+  table.filter_policy.reset(rocksdb::NewBloomFilterPolicy(10));
+  table.metadata_cache_options.partition_pinning = rocksdb::PinningTier::kAll;
+  rocksdb::Options options;
+  options.env = &env;
+  options.table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));
+  return rocksdb::VerifySstFileChecksum(options, rocksdb::EnvOptions(), path);
+}
 
 void RocksSuspects::Note(const rocksdb::Status& status) {
   if (status.ok() || !IsDamage(status)) return;
@@ -95,12 +109,15 @@ void RocksScrub::ListTables() {
     rocksdb::ColumnFamilyMetaData metadata;
     families_.db.GetColumnFamilyMetaData(families_.Of(family).handle, &metadata);
     for (const rocksdb::LevelMetaData& level : metadata.levels) {
-      for (const rocksdb::SstFileMetaData& file : level.files) {
+      for (std::size_t i = 0; i < level.files.size(); ++i) {
+        const rocksdb::SstFileMetaData& file = level.files[i];
+        auto [first, last] = DropRangeOf(level, i);
         tables_[file.file_number] = {.family = family,
                                      .path = file.db_path + file.name,
-                                     .first = file.smallestkey,
-                                     .last = file.largestkey,
-                                     .bytes = file.size};
+                                     .first = std::move(first),
+                                     .last = std::move(last),
+                                     .bytes = file.size,
+                                     .level = level.level};
       }
     }
   }
@@ -111,15 +128,46 @@ void RocksScrub::Verify(std::uint64_t number) {
   const auto found = tables_.find(number);
   if (found == tables_.end() || damaged_.contains(number)) return;
   const Table table = found->second;
-  const rocksdb::Status status = VerifyTable(families_.db.GetEnv(), table.path);
-  if (status.ok() || !IsDamage(status)) return;
+  const bool is_meta = table.family == Family::kMeta;
+  const rocksdb::Status status = VerifySst(*families_.db.GetEnv(), table.path);
+  if (status.ok() && is_meta) families_.meta_copies.Refresh(table.path);
+  if (!IsDamage(status)) return;
   // It may have been compacted, and removed, since it was listed.
   ListTables();
   if (!tables_.contains(number)) return;
+  if (is_meta && families_.meta_copies.Restore(table.path, status.ToString())) return;
   damaged_[number] = {.family = table.family,
                       .first = table.first,
                       .last = table.last,
-                      .what = table.path + ": " + status.ToString()};
+                      .what = table.path + ": " + status.ToString(),
+                      .file = number};
+}
+
+void RocksScrub::VerifyMeta() {
+  ListTables();
+  std::vector<std::uint64_t> numbers;
+  for (const auto& [number, table] : tables_) {
+    if (table.family == Family::kMeta) numbers.push_back(number);
+  }
+  for (const std::uint64_t number : numbers) Verify(number);
+  tables_.clear();  // The first step lists them again.
+}
+
+Status RocksScrub::Drop(const Damage& sst) {
+  ListTables();
+  const auto found = tables_.find(sst.file);
+  if (found == tables_.end()) return {};
+  const Table table = found->second;
+  if (table.first < sst.first || sst.last < table.last) {
+    // More would go than the caller expects. The next step reports the new range.
+    damaged_.erase(sst.file);
+    Verify(sst.file);
+    return Status(Code::kUnavailable, table.path + " has new neighbors");
+  }
+  RUTILE_RETURN_IF_ERROR(dropper_.Drop(families_.Of(table.family), table.path, table.level));
+  ListTables();
+  PauseCompactions();
+  return {};
 }
 
 void RocksScrub::PauseCompactions() {
@@ -146,22 +194,6 @@ Status DropTables(const RocksFamily& family, const std::string& begin, const std
   const rocksdb::Status status =
       rocksdb::DeleteFilesInRanges(&db, family.handle, &range, 1, /*include_end=*/false);
   return FromRocks(status, family.directory);
-}
-
-// They go one by one, the oldest first, if there is nothing below them.
-Status DropUppermostTables(const RocksFamily& family, const std::string& begin,
-                           const std::string& end) {
-  rocksdb::DB& db = family.db;
-  // RocksDB would let a compaction choose a file that it is deleting, and fail for good then.
-  RUTILE_RETURN_IF_ERROR(FromRocks(db.PauseBackgroundWork(), family.directory));
-  rocksdb::ColumnFamilyMetaData metadata;
-  db.GetColumnFamilyMetaData(family.handle, &metadata);
-  const std::vector<rocksdb::SstFileMetaData>& newest_first = metadata.levels.front().files;
-  for (auto file = newest_first.rbegin(); file != newest_first.rend(); ++file) {
-    const bool inside = file->smallestkey >= begin && (end.empty() || file->largestkey < end);
-    if (!inside || !DropTable(db, file->name)) break;
-  }
-  return FromRocks(db.ContinueBackgroundWork(), family.directory);
 }
 
 }  // namespace rutile::engine

@@ -12,7 +12,16 @@
 #include "engine/kv_engine.h"
 #include "engine/rocks/rocks_read.h"
 
+namespace rocksdb {
+class Env;
+}
+
 namespace rutile::engine {
+
+class RocksSstDropper;
+
+// Reads the SST at `path` from disk and verifies the checksums of all its blocks.
+rocksdb::Status VerifySst(rocksdb::Env& env, const std::string& path);
 
 // The table files that somebody has failed to read, by number. Any thread.
 class RocksSuspects {
@@ -31,10 +40,16 @@ class RocksSuspects {
 // one again and again. One thread at a time.
 class RocksScrub {
  public:
-  explicit RocksScrub(RocksFamilies& families) : families_(families) {}  // Outlive it.
+  // The arguments outlive the scrubber.
+  RocksScrub(RocksFamilies& families, RocksSstDropper& dropper)
+      : families_(families), dropper_(dropper) {}
 
   // See KvEngine::FindDamage().
   std::vector<Damage> Step();
+  // Verifies all SSTs of the meta column family, and copies those that have no intact copy.
+  void VerifyMeta();
+  // See KvEngine::DropDamaged().
+  Status Drop(const Damage& sst);
   // Returns how often it has gone through all SSTs. Any thread may call this.
   std::uint64_t passes() const { return passes_.load(std::memory_order_relaxed); }
 
@@ -45,6 +60,7 @@ class RocksScrub {
     std::string first = {};
     std::string last = {};
     std::uint64_t bytes = 0;
+    int level = 0;
   };
 
   void ListTables();
@@ -52,6 +68,7 @@ class RocksScrub {
   void PauseCompactions();
 
   RocksFamilies& families_;
+  RocksSstDropper& dropper_;
   std::map<std::uint64_t, Table> tables_;  // As they were when last listed.
   std::uint64_t verified_ = 0;             // In this turn through all of them.
   std::map<std::uint64_t, Damage> damaged_;
@@ -62,8 +79,5 @@ class RocksScrub {
 // Removes the table files that have nothing but keys of [begin, end), unread. An empty `end` means
 // the end of the family. Files that are being compacted stay, and so do those of level 0.
 Status DropTables(const RocksFamily& family, const std::string& begin, const std::string& end);
-// Those of level 0. It waits for all compactions, so it is for files that cannot be read.
-Status DropUppermostTables(const RocksFamily& family, const std::string& begin,
-                           const std::string& end);
 
 }  // namespace rutile::engine

@@ -141,6 +141,12 @@ void FlipByte(const std::filesystem::path& path, std::uintmax_t at) {
   file.put(byte);
 }
 
+void DropWhenIdle(KvEngine& engine, const Damage& sst) {
+  Status status = engine.DropDamaged(sst);
+  while (status.code() == Code::kUnavailable) status = engine.DropDamaged(sst);
+  ASSERT_TRUE(status.ok()) << status.ToString();
+}
+
 // RUTILE_DAMAGE_STEP=1: each byte, which takes half an hour in memory (TMPDIR=/dev/shm).
 TEST(RocksDamage, AFlippedByteLeavesNoKeyOut) {
   TemporaryDirectory earlier;
@@ -292,7 +298,10 @@ TEST_P(DamagedTable, EndsNeitherWritesNorCompactions) {
 
 TEST_P(DamagedTable, IsDiscardedWithWhatItHad) {
   ASSERT_FALSE(ReadsAll());
-  EXPECT_EQ(engine_->FindDamage().size(), 1u);
+  const std::vector<Damage> found = engine_->FindDamage();
+  ASSERT_EQ(found.size(), 1u);
+  DropWhenIdle(*engine_, found[0]);
+  EXPECT_FALSE(ReadsAll()) << "its range is lost";
   ASSERT_TRUE(engine_->Discard(Family::kDefault, "", "").ok());
   EXPECT_EQ(engine_->FindDamage().size(), 0u);
   EXPECT_TRUE(ReadsAll());
@@ -307,6 +316,117 @@ TEST_P(DamagedTable, IsDiscardedWithWhatItHad) {
 }
 
 INSTANTIATE_TEST_SUITE_P(Levels, DamagedTable, ::testing::Bool());
+
+// Returns the SST that the next flush writes for the only family that `batch` changes.
+std::filesystem::path FlushAsSst(KvEngine& engine, const std::string& directory,
+                                 const WriteBatch& batch) {
+  RUTILE_CHECK(engine.Write(batch).ok() && engine.Flush().ok());
+  return TableFiles(directory).back();
+}
+
+WriteBatch PutsOf(Family family, int from, int to, const std::string& value) {
+  WriteBatch batch;
+  for (int i = from; i < to; ++i) batch.Put(family, KeyOf(i), value);
+  return batch;
+}
+
+// The SST is in level 0 between an older and a newer one, and above data in the last level. The
+// flipped bytes are spread over its data blocks, filter, index, properties and footer.
+TEST(RocksDamage, AnSstThatFailsReadsIsFoundAndCanBeDropped) {
+  TemporaryDirectory intact;
+  std::filesystem::path sst;
+  {
+    const auto engine = OpenRocksEngine({.directory = intact.path()}).value();
+    FlushAsSst(*engine, intact.path(), PutsOf(Family::kDefault, 0, 600, "oldest"));
+    ASSERT_TRUE(engine->Compact(Family::kDefault, {}).ok());
+    FlushAsSst(*engine, intact.path(), PutsOf(Family::kDefault, 0, 600, "older"));
+    sst = FlushAsSst(*engine, intact.path(), PutsOf(Family::kDefault, 200, 400, "damaged"));
+    FlushAsSst(*engine, intact.path(), PutsOf(Family::kDefault, 300, 500, "newer"));
+  }
+  const std::uintmax_t size = std::filesystem::file_size(sst);
+  int dropped = 0;
+  for (std::uintmax_t back = 1; back < size; back += FromEnvironment("RUTILE_DAMAGE_STEP", 149)) {
+    SCOPED_TRACE("byte " + std::to_string(size - back) + " of " + std::to_string(size));
+    TemporaryDirectory directory;
+    std::filesystem::copy(intact.path(), directory.path());
+    FlipByte(directory.path() / sst.filename(), size - back);
+    const auto engine = OpenRocksEngine({.directory = directory.path()}).value();
+    for (const Damage& found : engine->FindDamage()) {
+      ++dropped;
+      DropWhenIdle(*engine, found);
+      EXPECT_EQ(engine->Get(Family::kDefault, KeyOf(200)).status().code(), Code::kCorruption);
+      ASSERT_TRUE(engine->Discard(Family::kDefault, KeyOf(200), KeyOf(300)).ok());
+      ASSERT_TRUE(engine->Discard(Family::kDefault, KeyOf(300), KeyOf(400)).ok());
+    }
+    ASSERT_TRUE(engine->Get(Family::kDefault, KeyOf(250)).ok());
+    ASSERT_TRUE(engine->Compact(Family::kDefault, {}).ok());
+    EXPECT_TRUE(engine->LostRanges().empty());
+    EXPECT_EQ(engine->Get(Family::kDefault, KeyOf(199)).value(), "older");
+    EXPECT_EQ(engine->Get(Family::kDefault, KeyOf(400)).value(), "newer");
+  }
+  EXPECT_GT(dropped, 10);
+}
+
+class DamagedMeta : public ::testing::Test {
+ protected:
+  void SetUp() override {
+    Open();
+    sst_ = FlushAsSst(*engine_, directory_.path(), PutsOf(Family::kMeta, 0, 100, "position"));
+    copy_ = std::filesystem::path(sst_).replace_extension(".copy");
+  }
+  void Open() { engine_ = OpenRocksEngine({.directory = directory_.path()}).value(); }
+  void ExpectIntact() {
+    EXPECT_EQ(engine_->Get(Family::kMeta, KeyOf(1)).value(), "position");
+    EXPECT_TRUE(engine_->FindDamage().empty());
+  }
+
+  TemporaryDirectory directory_;
+  std::unique_ptr<KvEngine> engine_;
+  std::filesystem::path sst_;
+  std::filesystem::path copy_;
+};
+
+TEST_F(DamagedMeta, IsRestoredForTheReadThatMeetsIt) {
+  FlipByte(sst_, 10);
+  ExpectIntact();
+}
+
+TEST_F(DamagedMeta, IsRestoredAtStart) {
+  engine_ = nullptr;
+  FlipByte(sst_, std::filesystem::file_size(sst_) - 1);
+  Open();
+  ExpectIntact();
+  engine_ = nullptr;
+  std::filesystem::remove(sst_);
+  Open();
+  ExpectIntact();
+}
+
+TEST_F(DamagedMeta, TheScrubberRepairsEitherFileFromTheOther) {
+  for (const std::filesystem::path& file : {copy_, sst_, copy_, sst_}) {
+    FlipByte(file, 10);
+    EXPECT_TRUE(engine_->FindDamage().empty());
+  }
+  ExpectIntact();
+}
+
+TEST_F(DamagedMeta, IsReportedIfItsCopyIsDamagedToo) {
+  FlipByte(sst_, 10);
+  FlipByte(copy_, 10);
+  EXPECT_EQ(engine_->Get(Family::kMeta, KeyOf(1)).status().code(), Code::kCorruption);
+  EXPECT_EQ(engine_->FindDamage().size(), 1u);
+}
+
+TEST_F(DamagedMeta, ACopyGoesWithItsSst) {
+  ASSERT_TRUE(std::filesystem::exists(copy_));
+  ASSERT_TRUE(engine_->Write(PutsOf(Family::kMeta, 0, 100, "position")).ok());
+  ASSERT_TRUE(engine_->Compact(Family::kMeta, {}).ok());
+  engine_ = nullptr;
+  Open();
+  EXPECT_FALSE(std::filesystem::exists(copy_));
+  EXPECT_TRUE(
+      std::filesystem::exists(TableFiles(directory_.path()).back().replace_extension(".copy")));
+}
 
 // RocksDB lets a compaction choose a file of the uppermost level while it deletes that one, and
 // takes no more writes after that.

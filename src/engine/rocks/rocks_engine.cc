@@ -6,27 +6,37 @@
 
 #include <algorithm>
 #include <atomic>
-#include <chrono>
 #include <optional>
-#include <thread>
 #include <utility>
 
 #include "base/check.h"
+#include "engine/lost_ranges.h"
 #include "engine/rocks/rocks_batch.h"
 #include "engine/rocks/rocks_borders.h"
 #include "engine/rocks/rocks_damage.h"
 #include "engine/rocks/rocks_filter.h"
 #include "engine/rocks/rocks_health.h"
 #include "engine/rocks/rocks_listener.h"
+#include "engine/rocks/rocks_meta_copies.h"
 #include "engine/rocks/rocks_old_ranges.h"
 #include "engine/rocks/rocks_read.h"
 #include "engine/rocks/rocks_settings.h"
 #include "engine/rocks/rocks_space.h"
+#include "engine/rocks/rocks_sst_dropper.h"
 #include "engine/rocks/rocks_status.h"
 #include "engine/rocks/rocks_tables.h"
 
 namespace rutile::engine {
 namespace {
+
+// Runs `read`. If it meets a damaged meta SST, restores that from its copy and runs it again.
+template <class Read>
+auto WithMetaRepair(const RocksFamilies& families, Family family, Read read) {
+  auto result = read();
+  if (result.ok() || family != Family::kMeta) return result;
+  families.meta_copies.RestoreAll();
+  return read();
+}
 
 class RocksSnapshot final : public Snapshot {
  public:
@@ -43,7 +53,8 @@ class RocksSnapshot final : public Snapshot {
   RocksSnapshot& operator=(const RocksSnapshot&) = delete;
 
   Result<std::optional<std::string>> Get(Family family, std::string_view key) const override {
-    return GetFromRocks(families_.Of(family), snapshot_, key);
+    return WithMetaRepair(families_, family,
+                          [&] { return GetFromRocks(families_.Of(family), snapshot_, key); });
   }
 
   std::unique_ptr<Iterator> NewIterator(Family family, Bounds bounds) const override {
@@ -69,24 +80,30 @@ class RocksEngine final : public KvEngine {
               std::unique_ptr<rocksdb::DB> db, const RocksHandles& handles,
               std::shared_ptr<RocksHealth> health, std::shared_ptr<RocksSuspects> suspects,
               std::shared_ptr<RocksSpace> space, std::shared_ptr<RocksFilterSlot> filter,
-              std::shared_ptr<RocksBorders> borders)
+              std::shared_ptr<RocksBorders> borders,
+              std::shared_ptr<const RocksMetaCopies> meta_copies,
+              std::shared_ptr<RocksSstDropper> dropper)
       : health_(std::move(health)),
         suspects_(std::move(suspects)),
         space_(std::move(space)),
         filter_(std::move(filter)),
         borders_(std::move(borders)),
+        meta_copies_(std::move(meta_copies)),
+        dropper_(std::move(dropper)),
         base_env_(base_env),
         env_(std::move(env)),
         db_(std::move(db)),
         families_{.db = *db_,
                   .handles = handles,
                   .directory = std::move(directory),
-                  .suspects = *suspects_},
-        scrub_(families_),
+                  .suspects = *suspects_,
+                  .meta_copies = *meta_copies_},
+        scrub_(families_, *dropper_),
         old_ranges_(std::in_place, families_) {
     // Without a log, what was found on disk is all there is.
     health_->RaiseDurable(db_->GetLatestSequenceNumber());
     filter_->Open([this] { return SeenByAll(); });
+    scrub_.VerifyMeta();
   }
 
   ~RocksEngine() override {
@@ -127,7 +144,8 @@ class RocksEngine final : public KvEngine {
   }
 
   Result<std::optional<std::string>> Get(Family family, std::string_view key) const override {
-    return GetFromRocks(Of(family), nullptr, key);
+    return WithMetaRepair(families_, family,
+                          [&] { return GetFromRocks(Of(family), nullptr, key); });
   }
 
   Status Flush() override {
@@ -196,17 +214,14 @@ class RocksEngine final : public KvEngine {
 
   std::vector<Damage> FindDamage() override { return scrub_.Step(); }
 
-  Status Discard(Family family, const std::string& begin, const std::string& end) override {
-    int attempts = 100;
+  Status DropDamaged(const Damage& sst) override {
     RUTILE_RETURN_IF_ERROR(health_->Check());
-    while (true) {
-      RUTILE_RETURN_IF_ERROR(DropTables(Of(family), begin, end));
-      RUTILE_RETURN_IF_ERROR(DropUppermostTables(Of(family), begin, end));
-      Status status = KvEngine::Discard(family, begin, end);
-      if (status.code() != Code::kCorruption || attempts-- == 0) return status;
-      // A damaged file may be in a compaction, which fails.
-      std::this_thread::sleep_for(std::chrono::milliseconds(100));
-    }
+    return scrub_.Drop(sst);
+  }
+
+  Status Discard(Family family, const std::string& begin, const std::string& end) override {
+    RUTILE_RETURN_IF_ERROR(DropFiles(family, begin, end));
+    return WithMetaRepair(families_, family, [&] { return KvEngine::Discard(family, begin, end); });
   }
 
   Status DropFiles(Family family, const std::string& begin, const std::string& end) override {
@@ -310,6 +325,8 @@ class RocksEngine final : public KvEngine {
   const std::shared_ptr<RocksSpace> space_;
   const std::shared_ptr<RocksFilterSlot> filter_;  // Shared with the families' options.
   const std::shared_ptr<RocksBorders> borders_;    // Likewise.
+  const std::shared_ptr<const RocksMetaCopies> meta_copies_;
+  const std::shared_ptr<RocksSstDropper> dropper_;
   rocksdb::Env& base_env_;
   const std::unique_ptr<rocksdb::Env> env_;  // Outlives db_.
   const std::unique_ptr<rocksdb::DB> db_;
@@ -340,8 +357,12 @@ Result<std::unique_ptr<KvEngine>> OpenRocksEngine(const RocksOptions& options) {
   std::unique_ptr<rocksdb::Env> env =
       rocksdb::NewCompositeEnv(NewSpaceFileSystem(settings.env->GetFileSystem(), space));
   settings.env = env.get();
-  settings.listeners.push_back(
-      NewRocksListener(health, suspects, space, *env->GetFileSystem(), options.directory));
+  const auto dropper = std::make_shared<RocksSstDropper>(&settings);
+  const auto meta_copies =
+      std::make_shared<const RocksMetaCopies>(options.directory, base_env, options.logger);
+  meta_copies->RestoreAll();
+  settings.listeners.push_back(NewRocksListener(health, suspects, space, meta_copies,
+                                                *env->GetFileSystem(), options.directory));
 
   std::vector<rocksdb::ColumnFamilyDescriptor> families;
   families.reserve(kAllFamilies.size());
@@ -369,9 +390,9 @@ Result<std::unique_ptr<KvEngine>> OpenRocksEngine(const RocksOptions& options) {
   RUTILE_CHECK(opened.size() == handles.size());
   std::copy(opened.begin(), opened.end(), handles.begin());
   space->BeginWaiting();
-  return std::unique_ptr<KvEngine>(std::make_unique<RocksEngine>(
+  return TrackLostRanges(std::make_unique<RocksEngine>(
       options.directory, base_env, std::move(env), std::unique_ptr<rocksdb::DB>(db), handles,
-      std::move(health), std::move(suspects), space, filter, borders));
+      std::move(health), std::move(suspects), space, filter, borders, meta_copies, dropper));
 }
 
 }  // namespace rutile::engine

@@ -7,6 +7,7 @@
 
 #include "engine/rocks/rocks_damage.h"
 #include "engine/rocks/rocks_health.h"
+#include "engine/rocks/rocks_meta_copies.h"
 #include "engine/rocks/rocks_space.h"
 #include "engine/rocks/rocks_status.h"
 #include "env/posix/thread_priority.h"
@@ -20,11 +21,13 @@ using rocksdb::TableFileCreationReason;
 class RocksListener final : public rocksdb::EventListener {
  public:
   RocksListener(std::shared_ptr<RocksHealth> health, std::shared_ptr<RocksSuspects> suspects,
-                std::shared_ptr<RocksSpace> space, rocksdb::FileSystem& files,
+                std::shared_ptr<RocksSpace> space,
+                std::shared_ptr<const RocksMetaCopies> meta_copies, rocksdb::FileSystem& files,
                 std::string directory)
       : health_(std::move(health)),
         suspects_(std::move(suspects)),
         space_(std::move(space)),
+        meta_copies_(std::move(meta_copies)),
         files_(files),
         directory_(std::move(directory)) {}
 
@@ -60,6 +63,15 @@ class RocksListener final : public rocksdb::EventListener {
     space_->AddOutput(info.job_id, info.file_path);
   }
 
+  // RocksDB calls this before the SST becomes part of the database.
+  void OnTableFileCreated(const rocksdb::TableFileCreationInfo& info) override {
+    const bool is_meta = info.cf_name == engine::ToString(Family::kMeta);
+    if (is_meta && info.status.ok() && info.file_size > 0) meta_copies_->Save(info.file_path);
+  }
+  void OnTableFileDeleted(const rocksdb::TableFileDeletionInfo& info) override {
+    meta_copies_->Remove(info.file_path);
+  }
+
   void OnBackgroundError(BackgroundErrorReason reason, rocksdb::Status* error) override {
     if (error->ok()) return;
     if (reason == BackgroundErrorReason::kCompaction &&
@@ -77,19 +89,19 @@ class RocksListener final : public rocksdb::EventListener {
   const std::shared_ptr<RocksHealth> health_;
   const std::shared_ptr<RocksSuspects> suspects_;
   const std::shared_ptr<RocksSpace> space_;
+  const std::shared_ptr<const RocksMetaCopies> meta_copies_;
   rocksdb::FileSystem& files_;
   const std::string directory_;
 };
 
 }  // namespace
 
-std::shared_ptr<rocksdb::EventListener> NewRocksListener(std::shared_ptr<RocksHealth> health,
-                                                         std::shared_ptr<RocksSuspects> suspects,
-                                                         std::shared_ptr<RocksSpace> space,
-                                                         rocksdb::FileSystem& files,
-                                                         std::string directory) {
+std::shared_ptr<rocksdb::EventListener> NewRocksListener(
+    std::shared_ptr<RocksHealth> health, std::shared_ptr<RocksSuspects> suspects,
+    std::shared_ptr<RocksSpace> space, std::shared_ptr<const RocksMetaCopies> meta_copies,
+    rocksdb::FileSystem& files, std::string directory) {
   return std::make_shared<RocksListener>(std::move(health), std::move(suspects), std::move(space),
-                                         files, std::move(directory));
+                                         std::move(meta_copies), files, std::move(directory));
 }
 
 }  // namespace rutile::engine

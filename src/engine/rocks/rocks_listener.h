@@ -11,14 +11,14 @@ class FileSystem;
 namespace rutile::engine {
 
 class RocksHealth;
+class RocksMetaCopies;
 class RocksSpace;
 class RocksSuspects;
 
 // Passes on what RocksDB's threads do to the engine in `directory`. `files` outlives it.
-std::shared_ptr<rocksdb::EventListener> NewRocksListener(std::shared_ptr<RocksHealth> health,
-                                                         std::shared_ptr<RocksSuspects> suspects,
-                                                         std::shared_ptr<RocksSpace> space,
-                                                         rocksdb::FileSystem& files,
-                                                         std::string directory);
+std::shared_ptr<rocksdb::EventListener> NewRocksListener(
+    std::shared_ptr<RocksHealth> health, std::shared_ptr<RocksSuspects> suspects,
+    std::shared_ptr<RocksSpace> space, std::shared_ptr<const RocksMetaCopies> meta_copies,
+    rocksdb::FileSystem& files, std::string directory);
 
 }  // namespace rutile::engine

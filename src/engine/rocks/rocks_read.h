@@ -21,6 +21,7 @@ struct ReadOptions;
 
 namespace rutile::engine {
 
+class RocksMetaCopies;
 class RocksSuspects;
 
 // One family of an open database: what reading needs. All of it outlives it.
@@ -53,6 +54,7 @@ struct RocksFamilies {
   const RocksHandles handles;
   const std::string directory;
   RocksSuspects& suspects;
+  const RocksMetaCopies& meta_copies;
   std::atomic<bool> may_have_ranges = true;
 };
 

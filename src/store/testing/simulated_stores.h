@@ -104,8 +104,9 @@ class SimulatedStores : public ::testing::Test {  // NOLINT(*-virtual-class-dest
     executors.background = &machine.NewExecutor("background");
     executors.reads = &machine.NewExecutor("reads");
     executors.queries = {&machine.NewExecutor("query-1"), &machine.NewExecutor("query-2")};
-    process.engine = std::make_unique<engine::DamagedEngine>(
-        engine::OpenMemoryEngine(machine.disk(), "kv").value(), process.damage);
+    process.engine = engine::WithDamagedSsts(engine::OpenMemoryEngine(machine.disk(), "kv").value(),
+                                             process.damage)
+                         .value();
     process.garbage_filter = std::make_shared<kv::GarbageFilter>(*process.engine);
     process.engine->SetFilter(process.garbage_filter);
     RUTILE_ASSIGN_OR_RETURN(

@@ -1,0 +1,20 @@
+#pragma once
+
+#include <memory>
+
+#include "base/status.h"
+#include "engine/kv_engine.h"
+
+namespace rutile::engine {
+
+// Wraps `engine` so that it keeps track of lost ranges.
+//
+// Dropping a damaged SST removes its values and its deletions, so the engine would return stale or
+// incomplete data anywhere in the SST's key range. The wrapper therefore records that range in the
+// meta column family before the SST goes, and fails every read that reaches it. Discard() ends that
+// for the keys that it deletes. This lets the regions that shared an SST be rebuilt one at a time.
+//
+// Fails if the ranges that were recorded earlier cannot be read.
+Result<std::unique_ptr<KvEngine>> TrackLostRanges(std::unique_ptr<KvEngine> engine);
+
+}  // namespace rutile::engine

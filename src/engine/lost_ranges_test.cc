@@ -1,0 +1,94 @@
+#include "engine/lost_ranges.h"
+
+#include <gtest/gtest.h>
+
+#include <memory>
+#include <string>
+
+#include "engine/rocks/rocks_engine.h"
+#include "engine/testing/engines.h"
+
+namespace rutile::engine {
+namespace {
+
+class LostRangesTest : public ::testing::Test {
+ protected:
+  void SetUp() override {
+    Reopen();
+    WriteBatch batch;
+    for (const char* key : {"a", "b", "e", "h"}) batch.Put(Family::kDefault, key, "value");
+    ASSERT_TRUE(engine_->Write(batch).ok());
+    ASSERT_TRUE(engine_->MarkLost({Family::kDefault, "c", "g", "an SST"}).ok());
+  }
+  void Reopen() {
+    if (engine_ != nullptr) {
+      ASSERT_TRUE(engine_->Flush().ok());
+    }
+    engine_ = nullptr;
+    engine_ = OpenRocksEngine({.directory = directory_.path()}).value();
+  }
+  // Returns the keys that a scan sees, followed by "!" if it fails.
+  std::string Scan(const Bounds& bounds, bool is_forward = true) const {
+    const auto snapshot = engine_->GetSnapshot();
+    const auto iterator = snapshot->NewIterator(Family::kDefault, bounds);
+    std::string seen;
+    for (is_forward ? iterator->Seek("") : iterator->SeekBefore(""); iterator->Valid();
+         is_forward ? iterator->Next() : iterator->Prev()) {
+      seen += iterator->key();
+    }
+    return iterator->status().ok() ? seen : seen + "!";
+  }
+  std::string Lost() const {
+    std::string text;
+    for (const UnreadableRange& range : engine_->LostRanges()) {
+      text += "[" + range.begin + "," + range.end + ")";
+    }
+    return text;
+  }
+
+  testing::TemporaryDirectory directory_;
+  std::unique_ptr<KvEngine> engine_;
+};
+
+TEST_F(LostRangesTest, ReadsFailInsideAndWorkOutside) {
+  EXPECT_EQ(engine_->Get(Family::kDefault, "c").status().code(), Code::kCorruption);
+  EXPECT_EQ(engine_->GetSnapshot()->Get(Family::kDefault, "e").status().message(), "an SST");
+  EXPECT_TRUE(engine_->Get(Family::kDefault, "g").ok());
+  EXPECT_TRUE(engine_->Get(Family::kLock, "e").ok());
+  EXPECT_EQ(Scan({}), "ab!");
+  EXPECT_EQ(Scan({}, /*is_forward=*/false), "h!");
+  EXPECT_EQ(Scan({.upper = "c"}), "ab");
+  EXPECT_EQ(Scan({.lower = "g"}, /*is_forward=*/false), "h");
+  EXPECT_EQ(Scan({.upper = "d"}), "ab!") << "keys may be missing although none is seen";
+}
+
+TEST_F(LostRangesTest, VersionsInsideCannotBeRead) {
+  ASSERT_TRUE(engine_->MarkLost({Family::kWrite, "k55555555", "l", "an SST"}).ok());
+  const auto snapshot = engine_->GetSnapshot();
+  const auto cursor = snapshot->NewVersionCursor();
+  cursor->Seek("k00000000");
+  EXPECT_EQ(cursor->status().code(), Code::kCorruption);
+  cursor->Seek("j00000000");
+  EXPECT_TRUE(cursor->status().ok());
+}
+
+TEST_F(LostRangesTest, EndPieceByPieceAndSurviveRestarts) {
+  ASSERT_TRUE(engine_->Discard(Family::kDefault, "d", "f").ok());
+  Reopen();
+  EXPECT_EQ(Lost(), "[c,d)[f,g)");
+  EXPECT_EQ(Scan({.lower = "d", .upper = "f"}), "");
+  ASSERT_TRUE(engine_->MarkLost({Family::kDefault, "c", "e", "another SST"}).ok());
+  ASSERT_TRUE(engine_->Discard(Family::kDefault, "f", "").ok());
+  Reopen();
+  EXPECT_EQ(Lost(), "[c,e)");
+  ASSERT_TRUE(engine_->Discard(Family::kDefault, "c", "e").ok());
+  Reopen();
+  EXPECT_EQ(Scan({}), "ab");
+}
+
+TEST_F(LostRangesTest, HaveAFixedFormat) {
+  EXPECT_EQ(engine_->Get(Family::kMeta, std::string("L\0c", 3)).value(), "\x01gan SST");
+}
+
+}  // namespace
+}  // namespace rutile::engine

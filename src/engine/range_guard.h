@@ -1,0 +1,44 @@
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <string_view>
+#include <vector>
+
+#include "base/status.h"
+#include "engine/kv_engine.h"
+
+namespace rutile::engine {
+
+// Makes reads fail with kCorruption when they reach one of a fixed set of key ranges.
+//
+// A cursor fails as soon as a move lands in such a range or passes over it, whether or not the
+// range contains keys. Copies share the ranges, and all calls are thread-safe.
+class RangeGuard {
+ public:
+  using Ranges = std::vector<UnreadableRange>;
+  using OnHit = std::function<void(const UnreadableRange&)>;
+
+  // `on_hit`, if set, is called with the range that makes a read fail.
+  explicit RangeGuard(std::shared_ptr<const Ranges> ranges, OnHit on_hit = {});
+
+  // Fails if [begin, end) overlaps a range. An empty `end` means the end of the column family.
+  Status Check(Family family, std::string_view begin, std::string_view end) const;
+  Status CheckKey(Family family, std::string_view key) const;
+
+  // `bounds` are those with which `base` was created.
+  std::unique_ptr<Iterator> Guard(std::unique_ptr<Iterator> base, Family family,
+                                  Bounds bounds) const;
+  // `base` comes from Snapshot::NewVersionCursor().
+  std::unique_ptr<Cursor> GuardVersions(std::unique_ptr<Cursor> base) const;
+
+ private:
+  std::shared_ptr<const Ranges> ranges_;
+  OnHit on_hit_;
+};
+
+// Whether `range` has a key of [begin, end) in `family`. An empty `end` means no upper bound.
+bool Overlaps(const UnreadableRange& range, Family family, std::string_view begin,
+              std::string_view end);
+
+}  // namespace rutile::engine
