@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "base/random.h"
+#include "codec/keys.h"
 #include "sim/cluster.h"
 
 namespace rutile::sim {
@@ -30,13 +31,15 @@ void Cluster::DamageRecord(std::size_t node, std::size_t choice) {
   SeededRandom random(choice);
   const auto& [family, keys] = families[random.Below(families.size())];
   const std::size_t bad = random.Below(keys.size());
+  // A flush writes keys of all regions to one level 0 SST.
+  const bool is_level0 = !random.OneIn(3);
   const std::size_t first = random.Below(bad + 1);
-  const std::size_t last = bad + random.Below(keys.size() - bad);
+  const std::size_t last = is_level0 ? keys.size() - 1 : bad + random.Below(keys.size() - bad);
   DamageSst(node, {.family = family,
-                   .first = keys[first],
+                   .first = is_level0 ? codec::DataKey("") : keys[first],
                    .last = keys[last],
                    .bad_key = random.OneIn(4) ? std::string() : keys[bad],
-                   .is_level0 = random.OneIn(2),
+                   .is_level0 = is_level0,
                    .scrub_steps = static_cast<int>(random.Below(2))});
 }
 

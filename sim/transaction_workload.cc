@@ -190,7 +190,9 @@ void TransactionWorkload::Finish(Client& client, Fate fate) {
 
 void TransactionWorkload::OnError(Client& client, const TxnError& error) {
   const bool is_expected = error.code != TxnCode::kRefused && error.code != TxnCode::kInternal;
-  if (!is_expected) {
+  // A leader refuses what it cannot read until it has handed over (see Cluster::DamageSst).
+  const bool met_damage = client::ToString(error).find("damaged SST") != std::string::npos;
+  if (!is_expected && !met_damage) {
     problems_.push_back(ToString(client.record) + " failed: " + client::ToString(error));
   }
   if (error.code == TxnCode::kAlreadyExists) client.record.existing = error.key;

@@ -175,7 +175,15 @@ Status RegionOperator::Change(const Steps& steps, const Goal& reached) {
   }
 }
 
+Status RegionOperator::CheckMembersMayChange() const {
+  if (region_ != store::kPlacementRegion) return {};
+  return Status(Code::kFailedPrecondition,
+                "region 1 keeps the members that the cluster chooses for placement; "
+                "`rutile region rebuild-peer` replaces one of its replicas");
+}
+
 Status RegionOperator::AddPeer(StoreId store, bool learner, PeerId* added) {
+  RUTILE_RETURN_IF_ERROR(CheckMembersMayChange());
   RUTILE_RETURN_IF_ERROR(Look().status());
   RUTILE_ASSIGN_OR_RETURN(*added, AllocatePeer());
   std::printf("adding peer %s on store %s\n", ToString(*added).c_str(), ToString(store).c_str());
@@ -194,6 +202,11 @@ Status RegionOperator::Promote(const Steps& steps, PeerId learner) {
 }
 
 Status RegionOperator::RemovePeer(PeerId peer) {
+  RUTILE_RETURN_IF_ERROR(CheckMembersMayChange());
+  return Remove(peer);
+}
+
+Status RegionOperator::Remove(PeerId peer) {
   RUTILE_ASSIGN_OR_RETURN(const View view, Look());
   if (view.Find(peer) == nullptr) {
     return Status(Code::kFailedPrecondition,
@@ -230,9 +243,33 @@ Status RegionOperator::RebuildPeer(PeerId peer) {
   }
   const StoreId store = member->store;
   const bool learner = member->role == "learner";
-  RUTILE_RETURN_IF_ERROR(RemovePeer(peer));
+  RUTILE_RETURN_IF_ERROR(Remove(peer));
+  if (region_ == store::kPlacementRegion) return AwaitPlacementPeer(view, peer);
   PeerId added;
   return AddPeer(store, learner, &added);
+}
+
+Status RegionOperator::AwaitPlacementPeer(const View& before, PeerId peer) {
+  const StoreId store = before.Find(peer)->store;
+  const auto voters_of = [](const View& view) {
+    return std::ranges::count(view.members, "voter", &Member::role);
+  };
+  // Placement may promote another node's learner instead, and wants no even number of voters.
+  const auto wanted =
+      std::min<std::ptrdiff_t>(voters_of(before), before.members.size() < 3 ? 1 : 3);
+  const std::string what = "placement to add a new peer on store " + ToString(store);
+  std::printf("waiting for %s\n", what.c_str());
+  while (true) {
+    const Result<View> view = Look();
+    if (view.ok() && voters_of(view.value()) >= wanted &&
+        std::ranges::count(view.value().members, store, &Member::store) > 0) {
+      return {};
+    }
+    RUTILE_RETURN_IF_ERROR(
+        Wait(view.ok() ? Status(Code::kDeadlineExceeded,
+                                "still waiting for " + what + "; check that its node is up")
+                       : view.status()));
+  }
 }
 
 Status RegionOperator::Split(const std::optional<std::string>& border) {

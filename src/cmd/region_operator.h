@@ -53,6 +53,11 @@ class RegionOperator {
   using Steps = std::vector<store::MemberStep>;
   using Goal = std::function<bool(const View&)>;
 
+  // Fails for region 1, whose members only placement chooses.
+  Status CheckMembersMayChange() const;
+  Status Remove(PeerId peer);
+  // Waits until placement has replaced the removed `peer` of region 1, which was as in `before`.
+  Status AwaitPlacementPeer(const View& before, PeerId peer);
   Result<PeerId> AllocatePeer();
   // Until `reached`, or a refusal that no waiting mends.
   Status Change(const Steps& steps, const Goal& reached);

@@ -78,7 +78,10 @@ void NodeService::Register(Methods* methods) {
 
 void NodeService::ChangeMembers(const ChangeMembersRequest& request,
                                 ChangeMembersResponse* response, Done done) {
-  if (RegionId(request.region_id()) < store::kFirstUserRegion) {
+  // Placement adds a replica to every node that has none, so removing one rebuilds it.
+  const bool is_rebuild =
+      request.steps_size() == 1 && request.steps(0).kind() == MemberStep::REMOVE;
+  if (RegionId(request.region_id()) < store::kFirstUserRegion && !is_rebuild) {
     response->set_error("region " + std::to_string(request.region_id()) +
                         " keeps the members that the cluster chooses for placement");
     return done();
