@@ -95,7 +95,8 @@ NeedTable ListNeeds() {
   List(&table, "/rutile.", {.is_administration = false},
        {"Backup/Export", "Operator/GetSettings", "Operator/CheckSetting", "Operator/GetAccess"});
   List(&table, "/rutile.Node/", {.kind = Kind::kNode}, {"Join"});
-  List(&table, "/rutile.Node/", {.kind = Kind::kNode, .is_administration = false}, {"Peer"});
+  List(&table, "/rutile.Node/", {.kind = Kind::kNode, .is_administration = false},
+       {"Peer", "Identify"});
   return table;
 }
 

@@ -17,10 +17,10 @@ add_executable(rutile
   setting_range.cc stale_access_control.cc election_timeout_file.cc node_names.cc
   server_threads.cc
 
-  joining.cc loopback_check.cc own_address.cc peer_finder.cc
   cluster_health.cc
   changed_list.cc joining.cc loopback_check.cc own_address.cc peer_finder.cc
-  archive_loop.cc client_files.cc)
+  archive_loop.cc client_files.cc
+  directory_check.cc founding.cc identify_client.cc identity_guard.cc)
 target_link_libraries(rutile PRIVATE
   rutile_backup rutile_cop rutile_load rutile_sim rutile_rpc rutile_node rutile_client rutile_client_grpc rutile_options rutile_warnings
   CLI11::CLI11 nlohmann_json::nlohmann_json ${LIBEDIT} ${PROFILER})

@@ -55,6 +55,7 @@ struct BackupJob {
   std::unique_ptr<backup::Cluster> cluster = {};
 
   Status Connect() {
+    RUTILE_RETURN_IF_ERROR(CheckEndpointsAgree(flags.client));
     RUTILE_ASSIGN_OR_RETURN(cluster, backup::Cluster::Open(flags.client.ToOptions()));
     RUTILE_ASSIGN_OR_RETURN(const std::vector<std::string> nodes, cluster->Addresses());
     if (flags.jobs == 0) work.threads = std::clamp<std::size_t>(2 * nodes.size(), 4, 32);

@@ -2,12 +2,14 @@
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
+#include <map>
 #include <utility>
 
 #include "base/mutex.h"
 #include "base/trim.h"
 #include "cmd/secrets.h"
 #include "proto/keyspacepb.pb.h"
+#include "proto/pdpb.pb.h"
 
 namespace rutile::cmd {
 namespace {
@@ -19,9 +21,40 @@ void SetKeyspace(std::uint32_t keyspace, client::ClientOptions* options) {
 
 }  // namespace
 
+Status CheckEndpointsAgree(const ClientFlags& flags) {
+  constexpr Duration kEndpointTimeout = Milliseconds(500);
+  const std::vector<std::string> endpoints = flags.EndpointList();
+  if (endpoints.size() < 2) return {};
+  ClientFlags unchecked = flags;
+  unchecked.allows_mixed_clusters = true;
+  RUTILE_ASSIGN_OR_RETURN(const auto session, ClientSession::Open(unchecked));
+  const std::vector<Result<std::string>> answers =
+      session->CallAll(endpoints, "/pdpb.PD/GetMembers", {},
+                       std::min(kEndpointTimeout, Milliseconds(flags.timeout_ms)));
+  std::map<std::uint64_t, std::string> by_cluster;
+  for (std::size_t i = 0; i < answers.size(); ++i) {
+    pdpb::GetMembersResponse members;
+    if (!answers[i].ok() || !members.ParseFromString(answers[i].value())) continue;
+    std::string& list = by_cluster[members.header().cluster_id()];
+    list += (list.empty() ? "" : ",") + endpoints[i];
+  }
+  by_cluster.erase(0);
+  if (by_cluster.size() < 2) return {};
+  std::string groups;
+  for (const auto& [cluster, list] : by_cluster) {
+    groups += (groups.empty() ? "" : ", ") + list + " to cluster " + std::to_string(cluster);
+  }
+  return Status(Code::kFailedPrecondition,
+                "the endpoints belong to different clusters (" + groups +
+                    "); give only those of one. If they should be one cluster, `rutile status` "
+                    "with the endpoints of one says how to resolve the conflict");
+}
+
 Result<std::unique_ptr<client::Client>> OpenClient(const ClientFlags& flags,
                                                    client::ClientOptions options) {
-  if (!flags.keyspace.empty()) {
+  if (flags.keyspace.empty()) {
+    RUTILE_RETURN_IF_ERROR(CheckEndpointsAgree(flags));
+  } else {
     RUTILE_ASSIGN_OR_RETURN(const auto session, ClientSession::Open(flags));
     RUTILE_ASSIGN_OR_RETURN(const std::optional<std::uint32_t> keyspace, session->FindKeyspace());
     SetKeyspace(*keyspace, &options);
@@ -83,6 +116,7 @@ client::ClientOptions ClientFlags::ToOptions() const {
 }
 
 Result<std::unique_ptr<ClientSession>> ClientSession::Open(const ClientFlags& flags) {
+  if (!flags.allows_mixed_clusters) RUTILE_RETURN_IF_ERROR(CheckEndpointsAgree(flags));
   Result<std::unique_ptr<client::Client>> client = client::Client::Open(flags.ToOptions());
   if (!client.ok()) return client.status();
   return std::unique_ptr<ClientSession>(new ClientSession(flags, std::move(client).value()));

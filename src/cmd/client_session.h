@@ -25,6 +25,8 @@ struct ClientFlags {
   std::string token = {};     // From the file of env RUTILE_TOKEN_FILE.
   std::string token_file = {};
   std::string keyspace = {};  // Its name; empty: the cluster is one of API version V1.
+  // The command reports by itself that the endpoints belong to different clusters.
+  bool allows_mixed_clusters = false;
 
   void AddTo(CLI::App& command);
   void AddKeyspaceTo(CLI::App& command);
@@ -32,10 +34,14 @@ struct ClientFlags {
   client::ClientOptions ToOptions() const;
 };
 
+// Fails with kFailedPrecondition if endpoints answer for different clusters, so that a command
+// never picks one by chance. Endpoints that do not answer within a moment are ignored.
+Status CheckEndpointsAgree(const ClientFlags& flags);
+
 // A client for one command, whose calls are waited for (client::Await), and calls to single nodes.
 class ClientSession {
  public:
-  // kInvalidArgument if the flags make no sense.
+  // kInvalidArgument if the flags make no sense. Also fails as CheckEndpointsAgree does.
   static Result<std::unique_ptr<ClientSession>> Open(const ClientFlags& flags);
 
   client::RawClient& client() { return client_->raw(); }

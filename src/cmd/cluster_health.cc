@@ -15,6 +15,7 @@
 #include "client/placement_calls.h"
 #include "cmd/commands.h"
 #include "env/posix/posix_clock.h"
+#include "node/cluster_conflicts.h"
 #include "node/health_json.h"
 
 namespace rutile::cmd {
@@ -166,6 +167,15 @@ ClusterHealth CombineHealth(std::vector<MemberAnswer> members) {
   for (const MemberAnswer& member : cluster.members) {
     statuses.push_back(member.status.ok() ? ParseJson<Json>(member.status.value()) : Json());
     if (member.status.ok()) continue;
+    if (member.is_foreign) {
+      cluster.health.problems.push_back(
+          {{.kind = node::ClusterConflicts::kProblemKind,
+            .what = "node " + member.name + " at " + member.address + ": " +
+                    std::string(member.status.status().message()),
+            .action = std::string("if the endpoints are right, ") + node::ClusterConflicts::kSteps},
+           member.name});
+      continue;
+    }
     cluster.health.problems.push_back(
         {{.kind = node::problem_kind::kNodeDown,
           .what = "node " + member.name + " at " + member.address + " does not answer (" +

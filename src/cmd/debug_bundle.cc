@@ -54,7 +54,8 @@ Status Collect(ClientSession& session, const BundleFlags& flags, const std::stri
   return {};
 }
 
-Result<BundleFiles> CollectAll(const BundleFlags& flags) {
+Result<BundleFiles> CollectAll(BundleFlags flags) {
+  flags.client.allows_mixed_clusters = true;
   RUTILE_ASSIGN_OR_RETURN(const auto session, ClientSession::Open(flags.client));
   BundleFiles files;
   StatusRequest status;

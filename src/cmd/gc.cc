@@ -47,6 +47,7 @@ int RunRound(const GcFlags& flags) {
   options.client.timeout = Milliseconds(flags.client.timeout_ms);
   options.client.api = api.value();
   options.life = Milliseconds(flags.life_ms);
+  if (Status status = CheckEndpointsAgree(flags.client); !status.ok()) return Fail(status);
   // For its connections.
   const auto client = client::Client::Open(flags.client.ToOptions());
   if (!client.ok()) return Fail(client.status());

@@ -225,7 +225,8 @@ Result<std::string> AskPrimaryForCluster(ClientSession& session, const ClientFla
   return last;
 }
 
-int List(const NodeFlags& flags) {
+int List(NodeFlags flags) {
+  flags.client.allows_mixed_clusters = true;
   const auto session = ClientSession::Open(flags.client);
   if (!session.ok()) return Fail(session.status());
   const Result<ClusterHealth> verdict =

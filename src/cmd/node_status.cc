@@ -1,5 +1,6 @@
 #include "cmd/node_status.h"
 
+#include <algorithm>
 #include <nlohmann/json.hpp>
 #include <utility>
 
@@ -11,6 +12,31 @@ namespace rutile::cmd {
 namespace {
 
 constexpr Duration kTimeToListReplica = Microseconds(500);
+
+// Turns the status of a node that is not a member of `cluster` into an error.
+void MarkIfForeign(std::uint64_t cluster, MemberAnswer* answer) {
+  if (!answer->status.ok()) return;
+  const auto found = ParseJson<nlohmann::json>(answer->status.value()).value("cluster_id", cluster);
+  if (found == cluster) return;
+  answer->is_foreign = true;
+  answer->status =
+      Status(Code::kFailedPrecondition, "it belongs to another cluster (" + std::to_string(found) +
+                                            "), not to cluster " + std::to_string(cluster));
+}
+
+void AddForeignEndpoints(std::uint64_t cluster, const std::vector<std::string>& endpoints,
+                         const std::vector<Result<std::string>>& statuses,
+                         std::vector<MemberAnswer>* answers) {
+  for (std::size_t i = 0; i < endpoints.size(); ++i) {
+    if (!statuses[i].ok() || std::ranges::count(*answers, endpoints[i], &MemberAnswer::address) > 0)
+      continue;
+    MemberAnswer answer{.name = ParseJson<nlohmann::json>(statuses[i].value()).value("name", ""),
+                        .address = endpoints[i],
+                        .status = statuses[i]};
+    MarkIfForeign(cluster, &answer);
+    if (answer.is_foreign) answers->push_back(std::move(answer));
+  }
+}
 
 }  // namespace
 
@@ -39,8 +65,10 @@ std::vector<Result<std::string>> AskNodes(ClientSession& session,
 Result<std::vector<MemberAnswer>> AskMembers(ClientSession& session, const ClientFlags& flags,
                                              Duration timeout, node::StatusScope scope) {
   Status last(Code::kInvalidArgument, "--endpoint: no address given");
-  for (const Result<std::string>& first :
-       AskNodes(session, flags.EndpointList(), timeout, {.is_brief = true})) {
+  const std::vector<std::string> endpoints = flags.EndpointList();
+  const std::vector<Result<std::string>> brief =
+      AskNodes(session, endpoints, timeout, {.is_brief = true});
+  for (const Result<std::string>& first : brief) {
     if (!first.ok()) {
       last = first.status();
       continue;
@@ -59,6 +87,10 @@ Result<std::vector<MemberAnswer>> AskMembers(ClientSession& session, const Clien
                          .address = addresses[i],
                          .store = members[i]["store_id"],
                          .status = std::move(statuses[i])});
+      MarkIfForeign(status["cluster_id"], &answers.back());
+    }
+    if (flags.allows_mixed_clusters) {
+      AddForeignEndpoints(status["cluster_id"], endpoints, brief, &answers);
     }
     return answers;
   }
@@ -73,9 +105,14 @@ Result<std::vector<MemberAnswer>> CallMembers(ClientSession& session, const Clie
                           AskMembers(session, flags, brief, {.is_brief = true}));
   std::vector<std::string> addresses;
   addresses.reserve(members.size());
-  for (const MemberAnswer& member : members) addresses.push_back(member.address);
+  for (const MemberAnswer& member : members) {
+    if (!member.is_foreign) addresses.push_back(member.address);
+  }
   std::vector<Result<std::string>> answers = session.CallAll(addresses, method, request, timeout);
-  for (std::size_t i = 0; i < members.size(); ++i) members[i].status = std::move(answers[i]);
+  auto answer = answers.begin();
+  for (MemberAnswer& member : members) {
+    if (!member.is_foreign) member.status = std::move(*answer++);
+  }
   return members;
 }
 

@@ -23,8 +23,11 @@ struct MemberAnswer {
   std::string address = {};
   std::uint64_t store = 0;
   Result<std::string> status;  // As of AskNodes.
+  // A node of another cluster answers at the address. `status` is an error that says so.
+  bool is_foreign = false;
 };
-// Asks the endpoints, and then every member that one of them names.
+// Asks the endpoints, and then every member that the first to answer names. If the flags allow
+// mixed clusters, endpoints of other clusters follow the members.
 Result<std::vector<MemberAnswer>> AskMembers(ClientSession& session, const ClientFlags& flags,
                                              Duration timeout, node::StatusScope scope);
 

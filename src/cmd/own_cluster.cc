@@ -4,9 +4,10 @@
 #include <utility>
 
 #include "cmd/changed_list.h"
+#include "cmd/directory_check.h"
+#include "cmd/founding.h"
 #include "cmd/joining.h"
 #include "cmd/own_address.h"
-#include "env/posix/posix_clock.h"
 #include "env/posix/posix_files.h"
 #include "node/known_nodes.h"
 
@@ -50,6 +51,14 @@ Result<OwnCluster> Remember(const Identity& identity, KnownNodes known, ServerOp
       .identity = identity};
 }
 
+// Returns whether the directory is that of a listed node which came back empty and joined under a
+// new store id.
+bool ReplacesFounder(const Identity& identity, const node::ClusterSpec& listed,
+                     const ServerOptions& options) {
+  return listed.members.size() > 1 && listed.id == identity.cluster &&
+         options.name == identity.name && identity.store.value() >= placement::State::kFirstFreeId;
+}
+
 }  // namespace
 
 bool RemembersOthers(const std::string& data) {
@@ -69,6 +78,7 @@ Result<OwnCluster> FindOwnCluster(const ClusterFinder& finder, ServerOptions* op
   const bool has_others =
       known.ok() && identity.ok() && HasOthers(known.value(), identity.value().store);
   if (has_others) FollowListenAddress(finder.files, options);
+  RUTILE_RETURN_IF_ERROR(CheckDataDirectory(finder, *options));
   if (!options->join.empty()) {
     Joining joining(finder, options);
     if (!identity.ok() && identity.status().code() != Code::kNotFound) return identity.status();
@@ -83,8 +93,19 @@ Result<OwnCluster> FindOwnCluster(const ClusterFinder& finder, ServerOptions* op
   } else if (has_others) {
     return Remember(identity.value(), std::move(known).value(), options);
   } else {
-    own.cluster = node::ClusterSpec::Single(options->name, options->advertise,
-                                            std::to_string(posix::RandomSeed()), options->api);
+    own.cluster = node::ClusterSpec::Single(options->name, options->advertise, "", options->api);
+  }
+  if (identity.status().code() == Code::kNotFound) {
+    RUTILE_ASSIGN_OR_RETURN(options->join, FoundCluster(finder, *options, &own.cluster));
+    if (!options->join.empty()) return Joining(finder, options).Begin();
+  } else if (identity.ok()) {
+    RUTILE_RETURN_IF_ERROR(RecallFounding(finder, identity.value(), &own.cluster));
+    if (ReplacesFounder(identity.value(), own.cluster, *options)) {
+      if (has_others) return Remember(identity.value(), std::move(known).value(), options);
+      const std::vector<Member>& listed = own.cluster.members;
+      options->join = (listed.front().name == options->name ? listed[1] : listed[0]).address;
+      return Joining(finder, options).GoOn(identity.value());
+    }
   }
   Result<Identity> established = node::EstablishIdentity(finder.files, own.cluster, options->name);
   if (!established.ok() && has_others &&

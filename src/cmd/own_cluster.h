@@ -1,6 +1,7 @@
 #pragma once
 
 #include <functional>
+#include <memory>
 #include <string>
 
 #include "base/log.h"
@@ -11,6 +12,7 @@
 #include "env/env.h"
 #include "node/cluster_spec.h"
 #include "node/identity.h"
+#include "rpc/waiting_server.h"
 
 namespace rutile::cmd {
 
@@ -29,6 +31,11 @@ struct ClusterFinder {
   Logger& logger;
   client::Connect connect;              // To other nodes.
   std::function<bool(Duration)> pause;  // As Server::Process has it.
+  // Listens on the node's ports while it looks for its cluster, giving callers `reason`.
+  std::function<Result<std::unique_ptr<rpc::WaitingServer>>(rpc::Methods, std::string reason)>
+      listen = {};
+  // The node listens, but has to wait for other nodes. It may be called more than once.
+  std::function<void()> on_waiting = [] {};
 };
 
 // From the list that a cluster begins with, from what the directory remembers, or from the node

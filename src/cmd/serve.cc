@@ -8,12 +8,14 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 
 #include "base/host_port.h"
 #include "base/printable.h"
 #include "cmd/commands.h"
 #include "cmd/config_file.h"
 #include "cmd/data_encryption.h"
+#include "cmd/directory_check.h"
 #include "cmd/loopback_check.h"
 #include "cmd/node_names.h"
 #include "cmd/node_settings.h"
@@ -35,6 +37,7 @@ struct ServeCommand {
   std::string config = {};
   bool check_config = false;
   bool restore_identity = false;
+  bool accept_stale_copy = false;
   bool allow_unencrypted = false;
 };
 
@@ -103,6 +106,13 @@ Server::Process ProcessOf(StderrLog& log, const sigset_t& signals) {
               },
           // As if somebody had stopped it.
           .on_removed = [] { ::kill(::getpid(), SIGTERM); },
+          .on_stale_copy =
+              [&log](const Status& status) {
+                log.Write(LogLevel::kError, __FILE__, __LINE__, "the node stops",
+                          {{"error", std::string(status.message())}});
+                log.Flush();
+                ::_exit(kExitFailed);
+              },
           .pause =
               [&signals](Duration time) {
                 const timespec wait{.tv_sec = ToMilliseconds(time) / 1000,
@@ -126,6 +136,21 @@ int Restore(const ServerOptions& server) {
              ToString(identity.value().store) + "; the node can be started");
 }
 
+int AcceptCopy(const ServerOptions& server) {
+  const Result<node::Identity> identity = AcceptStaleCopy(server);
+  if (!identity.ok()) return Fail(identity.status());
+  return Say(server.data + " now counts as the latest directory of node " + identity.value().name +
+             ", although it may lack acknowledged writes; the node can be started");
+}
+
+void PrintListening(const std::string& name, const std::string& address,
+                    const std::string& status_address) {
+  std::printf("rutile %s: node %s serves clients at %s", kVersion, name.c_str(), address.c_str());
+  if (!status_address.empty()) std::printf(", its state at http://%s/", status_address.c_str());
+  std::printf("\n");
+  std::fflush(stdout);
+}
+
 int RunNode(const ServerOptions& options, const GivenSettings& given) {
   using OpenFile = std::unique_ptr<std::FILE, int (*)(std::FILE*)>;
   const bool has_audit_file = !options.audit_log.empty();
@@ -145,18 +170,27 @@ int RunNode(const ServerOptions& options, const GivenSettings& given) {
   Server::Process process = ProcessOf(log, signals);
   process.audit = &audit;
   process.given = given;
+  // Scripts wait for this line before they start the next founder, so one that waits prints it too.
+  bool has_printed = false;
+  process.on_waiting = [&] {
+    if (std::exchange(has_printed, true)) return;
+    PrintListening(options.name, options.listen, options.status_listen);
+  };
+  bool was_stopped = false;
+  process.pause = [&was_stopped, pause = process.pause](Duration time) {
+    was_stopped = !pause(time);
+    return !was_stopped;
+  };
   Result<std::unique_ptr<Server>> server = Server::Start(options, logger, process);
   if (!server.ok()) {
     log.Flush();
+    if (has_printed && was_stopped) return kExitOk;
     return Fail(server.status());
   }
-  std::printf("rutile %s: node %s serves clients at %s", kVersion, server.value()->name().c_str(),
-              server.value()->address().c_str());
-  if (!server.value()->status_address().empty()) {
-    std::printf(", its state at http://%s/", server.value()->status_address().c_str());
+  if (!has_printed) {
+    PrintListening(server.value()->name(), server.value()->address(),
+                   server.value()->status_address());
   }
-  std::printf("\n");
-  std::fflush(stdout);
 
   int signal = 0;
   sigwait(&signals, &signal);
@@ -200,6 +234,7 @@ int Serve(ServeCommand* serve, CLI::App& command) {
     if (Status status = PreviewStart(files, options); !status.ok()) return Fail(status);
     return Say("the configuration is good");
   }
+  if (serve->accept_stale_copy) return AcceptCopy(options);
   return serve->restore_identity ? Restore(options) : RunNode(options, given);
 }
 
@@ -221,6 +256,10 @@ void AddServe(CLI::App& app, int* exit_code) {
   command->add_flag("--check-config", serve.check_config, "Check the configuration and exit");
   command->add_flag("--restore-identity", serve.restore_identity,
                     "Write the file IDENTITY that the data directory has lost, and exit");
+  command
+      ->add_flag("--accept-stale-copy", serve.accept_stale_copy,
+                 "Let the node run on an older copy of its data directory, and exit")
+      ->excludes("--restore-identity");
 }
 
 void AddConfigCheck(CLI::App& config, int* exit_code) {

@@ -17,6 +17,7 @@
 #include "cmd/data_encryption.h"
 #include "cmd/diagnosis.h"
 #include "cmd/election_timeout_file.h"
+#include "cmd/identity_guard.h"
 #include "cmd/joining.h"
 #include "cmd/loopback_check.h"
 #include "cmd/make_room.h"
@@ -128,27 +129,6 @@ std::string ReachableAddress(const std::string& listen, std::uint16_t port,
 
 }  // namespace
 
-Result<node::Identity> RestoreIdentity(const ServerOptions& options) {
-  posix::PosixFileSystem files(options.data);
-  RUTILE_ASSIGN_OR_RETURN(const auto lock, files.Lock("LOCK"));
-  const Result<node::ClusterSpec> cluster =
-      options.cluster.empty()
-          ? node::ClusterSpec::Single(options.name, options.advertise,
-                                      std::to_string(posix::RandomSeed()), options.api)
-          : node::ClusterSpec::Parse(options.cluster, options.cluster_token, options.replicas,
-                                     options.api);
-  if (!cluster.ok()) return cluster.status();
-  // Only the first nodes' identities follow from their options.
-  const Result<node::KnownNodes> known = node::LoadKnownNodes(files);
-  if (known.ok() && options.cluster.empty() && known.value().nodes.size() > 1) {
-    return Status(Code::kFailedPrecondition,
-                  "the data directory is that of one of several nodes; give the --cluster that it "
-                  "began with. If it had none, remove the node (`rutile node remove`) and join "
-                  "with an empty directory");
-  }
-  return node::RestoreIdentity(files, cluster.value(), options.name);
-}
-
 // In the order in which parts are made; they go in the reverse order.
 class Server::Parts {
  public:
@@ -164,6 +144,7 @@ class Server::Parts {
       Stop();
     } else if (node_ != nullptr) {
       // Brought up as far as that, but it could not listen.
+      identity_guard_->Stop();
       node_->Stop();
       threads_.Shutdown();
     }
@@ -184,6 +165,7 @@ class Server::Parts {
   node::ProcessStatus DescribeProcess() const;  // Any thread.
   Status ListenForStatus();
   Status FindCluster(const Process& process);
+  ClusterFinder NewFinder(const Process& process);
   // They come and go while the node runs.
   void TakeNodes(const std::vector<placement::Member>& nodes);
   void LeaveForGood(const std::function<void()>& on_removed);
@@ -243,6 +225,7 @@ class Server::Parts {
   // While it starts and while it stops, a node does not wait for space; nor does it fail for want
   // of it.
   std::atomic<bool> hurry_ = true;
+  std::unique_ptr<IdentityGuard> identity_guard_;   // Outlives the transport and the node.
   std::unique_ptr<store::LeaseGuard> lease_guard_;  // Outlives the transport, which calls it.
   std::unique_ptr<rpc::PeerTransport> transport_;
   std::unique_ptr<node::Node> node_;
@@ -290,6 +273,7 @@ Status Server::Parts::Start(const Process& process) {
   RUTILE_RETURN_IF_ERROR(OpenNodeOnceThereIsSpace(process));
   RUTILE_RETURN_IF_ERROR(SaveElectionTimeout(files_, ElectionTimeout()));
   hurry_ = false;
+  identity_guard_->Start(*node_);
   node_->Start();
   RUTILE_RETURN_IF_ERROR(Listen(process));
   ReportLoopback();
@@ -373,12 +357,33 @@ node::ProcessStatus Server::Parts::DescribeProcess() const {
   return status;
 }
 
+ClusterFinder Server::Parts::NewFinder(const Process& process) {
+  const auto listen = [this, &process](
+                          rpc::Methods methods,
+                          std::string reason) -> Result<std::unique_ptr<rpc::WaitingServer>> {
+    RUTILE_RETURN_IF_ERROR(AwaitOwnName(process));
+    rpc::ServerOptions server{.listen = options_.listen, .guard = guard_.get()};
+    if (certificates_ != nullptr) server.tls = certificates_->server();
+    return rpc::WaitingServer::Start(std::move(server), options_.status_listen, std::move(methods),
+                                     threads_.client_loop(), std::move(reason));
+  };
+  const auto on_waiting = [this, &process] {
+    if (const std::optional<Problem> problem = FindLoopbackProblem(options_)) {
+      RUTILE_LOG(logger_, kWarn, problem->what, {"action", problem->action});
+    }
+    process.on_waiting();
+  };
+  return {.files = files_,
+          .clock = clock_,
+          .logger = logger_,
+          .connect = ClientConnect(),
+          .pause = process.pause,
+          .listen = listen,
+          .on_waiting = on_waiting};
+}
+
 Status Server::Parts::FindCluster(const Process& process) {
-  const ClusterFinder finder{.files = files_,
-                             .clock = clock_,
-                             .logger = logger_,
-                             .connect = ClientConnect(),
-                             .pause = process.pause};
+  const ClusterFinder finder = NewFinder(process);
   RUTILE_ASSIGN_OR_RETURN(OwnCluster own, FindOwnCluster(finder, &options_));
   RUTILE_RETURN_IF_ERROR(CheckIsWanted(finder, own, options_));
   // A node must start on a full disk, too. These files only help with a later move.
@@ -386,6 +391,8 @@ Status Server::Parts::FindCluster(const Process& process) {
   static_cast<void>(SaveClusterToken(files_, options_));
   cluster_ = std::move(own.cluster);
   identity_ = std::move(own.identity);
+  RUTILE_ASSIGN_OR_RETURN(identity_guard_,
+                          IdentityGuard::Open(finder, options_, identity_, process.on_stale_copy));
   MutexLock lock(nodes_mutex_);
   nodes_ = cluster_.members;
   return {};
@@ -474,6 +481,7 @@ void Server::Parts::MakeTransport() {
   options.on_election_timeout = [this](StoreId from, Duration timeout) {
     lease_guard_->ObservePeer(from, timeout);
   };
+  identity_guard_->Configure(&options);
   transport_ = std::make_unique<rpc::PeerTransport>(
       std::move(options), clock_, threads_.region_loop(),
       std::make_unique<SeededRandom>(random_.Next()), [this](const std::string& address) {
@@ -556,6 +564,9 @@ Status Server::Parts::OpenNode(const Process& process) {
   node::Node::Options node_options = NodeOptionsOf(options_);
   node_options.cluster = cluster_;
   node_options.identity = identity_;
+  node_options.comparison.has_unique_cluster_id = [this] {
+    return identity_guard_->has_random_id();
+  };
   RUTILE_ASSIGN_OR_RETURN(
       node_,
       node::Node::Open(
@@ -574,7 +585,10 @@ Status Server::Parts::OpenNode(const Process& process) {
                  if (!hurry_ || !is_full) on_failure(status);
                },
            .on_log_batch =
-               [this](const wal::LogWriter::BatchReport& report) { log_metrics_.OnBatch(report); },
+               [this](const wal::LogWriter::BatchReport& report) {
+                 log_metrics_.OnBatch(report);
+                 identity_guard_->NoteLogWrite();
+               },
            .requests_so_far = [this] { return server_metrics_.requests(); },
            .on_nodes = [this](const std::vector<placement::Member>& nodes) { TakeNodes(nodes); },
            .on_removed =
@@ -629,6 +643,7 @@ Status Server::Parts::Listen(const Process& process) {
                      .executor = threads_.operations()},
                     &methods);
   transport_->Register(methods);
+  identity_guard_->Register(&methods);
   rpc::RegisterHealth(methods, [this] { return serving_.load(std::memory_order_relaxed); });
   // These come after the health check, which must not report their services as serving.
   rpc::RegisterRefusedCalls(unsupported_, &methods);
@@ -744,6 +759,7 @@ void Server::Parts::Stop() {
   serving_ = false;
   threads_.operations().Shutdown();
   if (garbage_ != nullptr) garbage_->Stop();
+  identity_guard_->Stop();
   Drain();
   http_.reset();
   plain_http_->Stop();

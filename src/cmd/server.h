@@ -12,10 +12,6 @@
 
 namespace rutile::cmd {
 
-// Gives the data directory back the IDENTITY that it has lost, as that of the node which `options`
-// describe; see node::RestoreIdentity.
-Result<node::Identity> RestoreIdentity(const ServerOptions& options);
-
 // A node with everything around it that the machine provides: threads, disk, engine, network.
 // Several may run in one process.
 class Server {
@@ -28,6 +24,12 @@ class Server {
     // Runs once, on some thread, when the cluster has removed the node: the process is to end as if
     // it was asked to.
     std::function<void()> on_removed = [] {};
+    // Runs on some thread when another node has shown that the data directory is a stale copy: the
+    // process must then end without stopping the server.
+    std::function<void(const Status&)> on_stale_copy = {};
+    // Runs in Start() when an empty node listens but has to wait for other nodes. It may run more
+    // than once.
+    std::function<void()> on_waiting = [] {};
     // Lets this time pass; false: the process is to end now. A server that finds its disk full
     // tries to start again after each pause, for the space may come back, and one whose own name is
     // not known yet looks it up again. Null: it does not wait.

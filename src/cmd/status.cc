@@ -154,6 +154,7 @@ Status FindRegion(ClientSession& session, StatusFlags* flags) {
 }
 
 int RunStatus(StatusFlags flags) {
+  flags.client.allows_mixed_clusters = true;
   const auto session = ClientSession::Open(flags.client);
   if (!session.ok()) return Fail(session.status());
   if (Status status = FindRegion(*session.value(), &flags); !status.ok()) return Fail(status);

@@ -14,6 +14,10 @@ namespace {
 // A replica whose data were replaced and differ again has another trouble than its data.
 constexpr Duration kTellAgain = Seconds(600);
 constexpr Duration kRestForMebibyte = Seconds(30);
+constexpr const char* kKeptReplicaSteps =
+    "if the other nodes were ever started with empty disks, this node may have the only copy of "
+    "the data: stop them and run `rutile recover`. Otherwise replace the replica with `rutile "
+    "region rebuild-peer`";
 
 }  // namespace
 
@@ -89,7 +93,7 @@ void ReplicaComparison::OnDatagram(StoreId from, const store::Datagram& datagram
   } else if (const auto* reply = std::get_if<SliceReply>(&message.value())) {
     parts_.executor.Post([this, reply = *reply] { OnReply(reply); });
   } else if (const auto* verdict = std::get_if<SliceVerdict>(&message.value())) {
-    parts_.store.OnDifference(verdict->region, verdict->peer, verdict->at);
+    TakeVerdict(*verdict);
   }
 }
 
@@ -100,14 +104,13 @@ void ReplicaComparison::Answer(StoreId from, const SliceQuery& query) {
         auto hasher = std::make_shared<DataHasher>(query.region, std::move(view), query.from,
                                                    query.slice_bytes);
         parts_.executor.Post([this, from, query, installed, hasher = std::move(hasher)] {
-          Index& agreed = agreed_[query.region];
-          agreed = std::max(agreed, query.agreed);
+          NoteAgreement(query);
           Hash(from,
                {.region = query.region,
                 .peer = query.peer,
                 .number = query.number,
                 .at = query.at,
-                .is_copy = installed > agreed},
+                .is_copy = installed > agreed_[query.region]},
                hasher);
         });
       });
@@ -170,11 +173,66 @@ void ReplicaComparison::Tell(const store::Peer& peer, const SliceVerdict& verdic
              {"region", ToString(verdict.region)}, {"peer", ToString(peer.id)},
              {"store", ToString(peer.store)});
   if (peer.store == parts_.store.id()) {
-    parts_.store.OnDifference(verdict.region, verdict.peer, verdict.at);
+    TakeVerdict(verdict);
   } else {
     parts_.store.SendDatagram(peer.store,
                               {.channel = kComparisonChannel, .payload = Encode(verdict)});
   }
+}
+
+void ReplicaComparison::NoteAgreement(const SliceQuery& query) {
+  Index& agreed = agreed_[query.region];
+  agreed = std::max(agreed, query.agreed);
+  const std::optional<store::GateState> gate = parts_.store.Gate(query.region);
+  if (!gate) return;
+  const RangeSince now{.version = gate->region->epoch.version, .at = query.at};
+  RangeSince& range = ranges_.try_emplace(query.region, now).first->second;
+  if (range.version != now.version) range = now;
+  if (!HasAgreed(query.region)) return;
+  MutexLock lock(mutex_);
+  kept_.erase(query.region);
+}
+
+bool ReplicaComparison::HasAgreed(RegionId region) const {
+  const auto agreed = agreed_.find(region);
+  const auto range = ranges_.find(region);
+  return agreed != agreed_.end() && range != ranges_.end() && agreed->second >= range->second.at;
+}
+
+void ReplicaComparison::TakeVerdict(const SliceVerdict& verdict) {
+  if (options_.has_unique_cluster_id() || verdict.region < store::kFirstUserRegion) {
+    return parts_.store.OnDifference(verdict.region, verdict.peer, verdict.at);
+  }
+  parts_.executor.Post([this, verdict] {
+    if (HasAgreed(verdict.region)) {
+      return parts_.store.OnDifference(verdict.region, verdict.peer, verdict.at);
+    }
+    RUTILE_LOG(parts_.logger, kError,
+               "the replica here differs from the others and may have another history; it is kept",
+               {"region", ToString(verdict.region)}, {"do", kKeptReplicaSteps});
+    MutexLock lock(mutex_);
+    kept_[verdict.region] = verdict.peer;
+  });
+}
+
+std::vector<Problem> ReplicaComparison::Problems() const {
+  std::map<RegionId, PeerId> kept;
+  {
+    MutexLock lock(mutex_);
+    kept = kept_;
+  }
+  std::erase_if(kept, [this](const auto& one) {
+    const std::optional<store::GateState> gate = parts_.store.Gate(one.first);
+    return !gate || gate->self != one.second;
+  });
+  if (kept.empty()) return {};
+  const std::string more =
+      kept.size() == 1 ? "" : " and of " + std::to_string(kept.size() - 1) + " more";
+  return {{.kind = "history_conflict",
+           .what = "on store " + ToString(parts_.store.id()) + ", the data of region " +
+                   ToString(kept.begin()->first) + more +
+                   " differ from the other replicas, and may have another history",
+           .action = kKeptReplicaSteps}};
 }
 
 }  // namespace rutile::kv

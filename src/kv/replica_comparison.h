@@ -3,12 +3,16 @@
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
+#include <vector>
 
 #include "base/ids.h"
 #include "base/log.h"
+#include "base/mutex.h"
+#include "base/problem.h"
 #include "base/time.h"
 #include "env/env.h"
 #include "kv/comparison_message.h"
@@ -26,6 +30,10 @@ namespace rutile::kv {
 // from most (ComparisonPass), its store is told, and has it get its data anew
 // (Store::OnDifference).
 //
+// A majority is right only if it shares the replica's history. Earlier releases derived the cluster
+// id from the --cluster list, so nodes that were emptied and founded the cluster again pass for its
+// peers. In such a cluster a replica gives way only if it has been seen to agree with the others.
+//
 // Runs on one executor.
 class ReplicaComparison final : public store::StoreWatcher,
                                 public std::enable_shared_from_this<ReplicaComparison> {
@@ -35,6 +43,8 @@ class ReplicaComparison final : public store::StoreWatcher,
     std::size_t slice_bytes = std::size_t{16} << 20;
     std::size_t turn_bytes = std::size_t{1} << 20;  // Others use the executor too.
     Duration patience = Seconds(20);                // With replicas that do not answer.
+    // Returns whether no other founding can have this cluster's id. Any thread.
+    std::function<bool()> has_unique_cluster_id = [] { return true; };
   };
   struct Parts {
     store::Store& store;  // Outlives this.
@@ -53,6 +63,9 @@ class ReplicaComparison final : public store::StoreWatcher,
 
   void Start();
   Totals totals() const { return {.bytes = bytes_.load(), .differences = differences_.load()}; }
+
+  // Reports the replicas here that differ from the others and were kept. Any thread.
+  std::vector<Problem> Problems() const;
 
   // StoreWatcher.
   void OnRegionChanged(RegionId /*region*/) override {}
@@ -78,6 +91,9 @@ class ReplicaComparison final : public store::StoreWatcher,
   void Judge();
   void EarnRest(RegionId region, std::uint64_t bytes, bool ends_pass);
   void Tell(const store::Peer& peer, const SliceVerdict& verdict);
+  void NoteAgreement(const SliceQuery& query);
+  bool HasAgreed(RegionId region) const;
+  void TakeVerdict(const SliceVerdict& verdict);
 
   const Parts parts_;
   const Options options_;
@@ -95,7 +111,16 @@ class ReplicaComparison final : public store::StoreWatcher,
   std::map<RegionId, Rest> rests_;
   // By region: when all replicas had the same, as their leaders say.
   std::map<RegionId, Index> agreed_;
+  // By region: its epoch's version, and the first comparison at that version. An earlier agreement
+  // says nothing about keys that a merge has added.
+  struct RangeSince {
+    std::uint64_t version = 0;
+    Index at = {};
+  };
+  std::map<RegionId, RangeSince> ranges_;
   std::map<PeerId, Instant> told_;
+  mutable Mutex mutex_;
+  std::map<RegionId, PeerId> kept_ GUARDED_BY(mutex_);  // See Problems().
   std::atomic<std::uint64_t> bytes_ = 0;
   std::atomic<std::uint64_t> differences_ = 0;
 };

@@ -25,14 +25,17 @@ namespace {
 
 class ReplicasThatDiffer : public store::testing::SimulatedStores {
  protected:
-  void Compare() {
+  void Compare(bool has_unique_cluster_id = true) {
     for (std::size_t i = 0; i < kStores; ++i) {
       comparisons_[i] = std::make_shared<ReplicaComparison>(
           ReplicaComparison::Parts{.store = store(i),
                                    .executor = processes_[i].machine->NewExecutor("comparison"),
                                    .clock = processes_[i].machine->clock(),
                                    .logger = logger_},
-          ReplicaComparison::Options{.slice_bytes = 200, .turn_bytes = 100});
+          ReplicaComparison::Options{
+              .slice_bytes = 200, .turn_bytes = 100, .has_unique_cluster_id = [=] {
+                return has_unique_cluster_id;
+              }});
       comparisons_[i]->Start();
     }
   }
@@ -89,6 +92,38 @@ TEST_F(ReplicasThatDiffer, ALeaderToo) {
   const std::size_t leader = AwaitLeaderOf(0);
   Lose(leader, 3);
   EXPECT_TRUE(world_.RunUntil([&] { return Has(leader, 3); }, Seconds(200)));
+}
+
+// Two nodes that were emptied and founded the cluster again agree with each other, and lack what
+// the third has.
+TEST_F(ReplicasThatDiffer, WithADerivedClusterIdAReplicaThatNeverAgreedIsKept) {
+  Begin(1);
+  PutSome(5);
+  world_.RunFor(Seconds(1));
+  const std::size_t leader = AwaitLeaderOf(0);
+  const std::size_t survivor = (leader + 1) % kStores;
+  Lose(leader, 3);
+  Lose((leader + 2) % kStores, 3);
+  Compare(/*has_unique_cluster_id=*/false);
+  world_.RunFor(Seconds(400));
+  EXPECT_TRUE(Has(survivor, 3));
+  ASSERT_EQ(comparisons_[survivor]->Problems().size(), 1u);
+  EXPECT_EQ(comparisons_[survivor]->Problems().front().kind, "history_conflict");
+  EXPECT_TRUE(comparisons_[leader]->Problems().empty());
+
+  Lose(survivor, 3);
+  EXPECT_TRUE(
+      world_.RunUntil([&] { return comparisons_[survivor]->Problems().empty(); }, Seconds(200)));
+}
+
+TEST_F(ReplicasThatDiffer, WithADerivedClusterIdAReplicaThatHasAgreedIsRepaired) {
+  Begin(1);
+  PutSome(5);
+  Compare(/*has_unique_cluster_id=*/false);
+  world_.RunFor(Seconds(60));
+  const std::size_t follower = (AwaitLeaderOf(0) + 1) % kStores;
+  Lose(follower, 3);
+  EXPECT_TRUE(world_.RunUntil([&] { return Has(follower, 3); }, Seconds(200)));
 }
 
 // Each has what the other lacks.

@@ -7,6 +7,7 @@ rutile_library(node
           move_history.cc peer_disks.cc stuck_operations.cc
           health.cc health_json.cc health_monitor.cc health_report.cc region_survey.cc
           engine_reset.cc
+          checked_file.cc cluster_conflicts.cc founder.cc founding_record.cc run_history.cc run_registry.cc
   DEPS base codec env raft wal engine store kv placement
   LIBS nlohmann_json::nlohmann_json)
 
@@ -15,4 +16,5 @@ rutile_test(node
           hot_ranges_test.cc merge_message_test.cc placement_group_test.cc region_order_test.cc
           leader_tenure_test.cc move_history_test.cc stuck_operations_test.cc
           health_report_test.cc health_test.cc region_survey_test.cc
+          cluster_conflicts_test.cc founder_test.cc run_registry_test.cc
   DEPS base codec env node placement store)

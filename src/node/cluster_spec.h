@@ -13,11 +13,12 @@
 
 namespace rutile::node {
 
-// The nodes that a cluster begins with. All of them are given the same list, and everything that
-// they have to agree on before they have talked follows from it: ids of stores, regions and peers,
-// and the cluster's id. Or those that a cluster is known to have which has begun long ago.
+// The nodes that a cluster begins with, or those that a running cluster is known to have. All
+// founders are given the same list, and the ids of stores, regions and peers follow from it.
 struct ClusterSpec {
   std::vector<placement::Member> members = {};  // Sorted by name; stores are numbered from 1.
+  // Parse() derives this from the list, and earlier releases used that value as the cluster's id.
+  // A node replaces it with the random id that the founders agree on; see Founder.
   ClusterId id = {};
   // That of a cluster which began with this list when addresses of IPv6 had no brackets yet.
   ClusterId earlier_id = {};
@@ -30,7 +31,7 @@ struct ClusterSpec {
   static Result<ClusterSpec> Parse(std::string_view list, std::string_view token,
                                    std::size_t replicas = 0,
                                    codec::ApiVersion api = codec::ApiVersion::kV1);
-  // One node on its own; `token` should be different every time.
+  // One node on its own.
   static ClusterSpec Single(const std::string& name, const std::string& address,
                             std::string_view token, codec::ApiVersion api = codec::ApiVersion::kV1);
 

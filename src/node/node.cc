@@ -291,6 +291,7 @@ void Node::OpenUpkeep(const Environment& environment) {
                            .logger = environment.logger,
                            .process = environment.random.Next(),
                            .is_replicas_chosen = options_.cluster.replicas != 0});
+  problems_.AddSource([this] { return comparison_->Problems(); });
 }
 
 void Node::Start() {

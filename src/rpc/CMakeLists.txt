@@ -58,6 +58,7 @@ rutile_library(rpc
           pd_rule_routes.cc element_count.cc
           replacement_guard.cc
           backup_metrics.cc
+          waiting_server.cc
   DEPS base codec env crypto pairs raft wal engine store kv placement client access node proto rpc_http rpc_seam rpc_services
        rpc_wire
   LIBS Nghttp2::nghttp2 nlohmann_json::nlohmann_json)

@@ -163,6 +163,8 @@ class PeerTransport::Peer {
   bool gathering_ GUARDED_BY(mutex_) = false;                // SendBatch is going to run.
   std::deque<std::string> waiting_ GUARDED_BY(mutex_);
   std::size_t waiting_bytes_ GUARDED_BY(mutex_) = 0;
+  // The last introduction that was sent on the current stream.
+  std::shared_ptr<const std::string> introduced_ GUARDED_BY(mutex_);
   int failures_ GUARDED_BY(mutex_) = 0;  // Streams in a row that ended before writing anything.
 };
 
@@ -188,9 +190,8 @@ class PeerTransport::Incoming final : public TypedStreamHandler<PeerBatch> {
 
   void OnTyped(const PeerBatch& batch) override {
     const Report report(*shared_);
-    if (report.too_late()) return;
+    if (report.too_late() || refused_) return;
     if (Status wrong = Check(batch); !wrong.ok()) {
-      if (refused_) return;
       refused_ = true;
       Bump(shared_->counters.streams_refused);
       shared_->Complain(StoreId(batch.from_store()), std::string(wrong.message()));
@@ -217,6 +218,7 @@ class PeerTransport::Incoming final : public TypedStreamHandler<PeerBatch> {
     const std::string who =
         "store " + std::to_string(batch.from_store()) + " at " + from_ + " sends messages ";
     if (batch.cluster_id() != options.cluster.value()) {
+      options.on_other_cluster(ClusterId(batch.cluster_id()), from_);
       return Status(Code::kFailedPrecondition,
                     who + "of cluster " + std::to_string(batch.cluster_id()) +
                         " to a node of cluster " + ToString(options.cluster));
@@ -229,7 +231,8 @@ class PeerTransport::Incoming final : public TypedStreamHandler<PeerBatch> {
     if (!shared_->started.load(std::memory_order_acquire)) {
       return Status(Code::kUnavailable, "the store does not take messages yet");
     }
-    return Status();
+    if (batch.introduction().empty()) return Status();
+    return options.admit(StoreId(batch.from_store()), batch.introduction());
   }
 
   const std::shared_ptr<Shared> shared_;
@@ -286,6 +289,11 @@ std::optional<PeerBatch> PeerTransport::Peer::TakeBatch() {
   batch.set_to_store(id_.value());
   batch.set_election_timeout_ms(
       static_cast<std::uint32_t>(ToMilliseconds(shared_->options.election_timeout)));
+  if (auto introduction = shared_->options.introduction();
+      introduction != nullptr && introduction != introduced_) {
+    batch.set_introduction(*introduction);
+    introduced_ = std::move(introduction);
+  }
   std::size_t bytes = 0;
   while (!waiting_.empty() &&
          (bytes == 0 || bytes + waiting_.front().size() <= lane_.batch_bytes)) {
@@ -315,6 +323,7 @@ void PeerTransport::Peer::Open(const std::shared_ptr<Peer>& peer, std::uint64_t 
       peer->state_ = State::kOpen;
       peer->channel_.swap(channel);
       peer->sender_ = sender;
+      peer->introduced_.reset();
       batch = peer->TakeBatch();
     }
   }
@@ -363,6 +372,7 @@ void PeerTransport::Peer::OnClosed(const std::shared_ptr<Peer>& peer, std::uint6
     is_out_of_reach = ++peer->failures_ >= kFailuresToTell;
   }
   if (status.code() == Code::kFailedPrecondition) {
+    shared.options.on_refused(peer->id_);
     shared.Complain(peer->id_, "store " + ToString(peer->id_) +
                                    " refuses our messages: " + std::string(status.message()));
   } else if (is_out_of_reach) {

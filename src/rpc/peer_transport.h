@@ -32,6 +32,20 @@ struct PeerTransportOptions {
   // Gets the timeout that a batch announces, before its messages are delivered on the same thread.
   std::function<void(StoreId from, Duration timeout)> on_election_timeout = [](StoreId, Duration) {
   };
+  // Returns what this node shows of itself at the start of each stream, and again whenever the
+  // pointer changes; null shows nothing. This and the next three run on any thread, must not block,
+  // and must not call the transport.
+  std::function<std::shared_ptr<const std::string>()> introduction = [] {
+    return std::shared_ptr<const std::string>();
+  };
+  // Gets what another store shows. An error ends its stream before the batch is delivered.
+  std::function<Status(StoreId from, std::string_view introduction)> admit =
+      [](StoreId, std::string_view) { return Status(); };
+  // A node of another cluster has opened a stream from the address `sender`.
+  std::function<void(ClusterId cluster, const std::string& sender)> on_other_cluster =
+      [](ClusterId, const std::string&) {};
+  // The node at a store's address has refused this node's messages.
+  std::function<void(StoreId by)> on_refused = [](StoreId) {};
   // Takes a line about something that an operator should know. Any thread; must not block.
   std::function<void(std::string_view line)> log = [](std::string_view) {};
 };

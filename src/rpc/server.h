@@ -62,6 +62,9 @@ struct ServerOptions {
   ForwardOptions forward = {};
   // Gets lines for people, on any thread; may be null.
   std::function<void(std::string_view)> log = {};
+  // If set, a call that has no method fails with UNAVAILABLE and this text instead of
+  // UNIMPLEMENTED. It runs on any thread.
+  std::function<std::string()> why_unavailable = {};
   // These outlive the server and what it has begun, and may be null.
   ServerMetrics* metrics = nullptr;
   Guard* guard = nullptr;

@@ -299,6 +299,9 @@ class ServerStream final : public H2Stream {
     }
     method_ = shared_.methods.Find(path_);
     if (method_ == nullptr) {
+      if (const auto& why = shared_.options.why_unavailable) {
+        return Refuse(Status(Code::kUnavailable, why()));
+      }
       if (UnsupportedCalls* const unsupported = shared_.options.unsupported) {
         unsupported->Record(UnsupportedCalls::Protocol::kGrpc, path_);
       }

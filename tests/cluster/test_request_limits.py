@@ -123,6 +123,7 @@ METHODS = {
        for name in 'GetSettings CheckSetting SetSetting GetAccess Diagnose'.split()},
     '/rutile.Operator/ChangeAccess': {'kind': 2, 'role': b'r', 'grant': {}},
     **{'/rutile.Node/' + name: {} for name in 'Status Cluster TransferLeadership GoOnAlone SetNode Peer'.split()},
+    '/rutile.Node/Identify': {'store_id': 2},
     '/rutile.Node/ChangeMembers': {'region_id': 2},
     '/rutile.Node/SplitRegion': {'region_id': 2, 'key': b''},
     '/rutile.Node/CreateKeyspace': {'name': b'ks'},

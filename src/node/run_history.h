@@ -1,0 +1,54 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "codec/integers.h"
+
+namespace rutile::node {
+
+// A point in the life of a data directory.
+struct RunMark {
+  std::uint64_t run = 0;       // A random id of one start of the node.
+  std::uint64_t sequence = 0;  // Rises across all runs. Zero: the store has not been opened yet.
+
+  friend bool operator==(const RunMark&, const RunMark&) = default;
+};
+
+// The recent runs of one data directory, each with the last sequence number that it reached.
+//
+// Other nodes remember the latest mark that a store has shown them. A directory whose history does
+// not cover that mark is a copy that was taken earlier, and lacks what the store has acknowledged
+// since.
+class RunHistory {
+ public:
+  static constexpr std::size_t kMaxRuns = 16;
+
+  // Returns a history that covers every mark from before the wall time `now_ms`. Sequence numbers
+  // rise by about one a second, so the clock in milliseconds is ahead of all of them.
+  static RunHistory CoveringAllBefore(std::uint64_t now_ms);
+
+  bool empty() const { return runs_.empty(); }
+  // REQUIRES: !empty().
+  const RunMark& latest() const { return runs_.back(); }
+  // Returns whether this directory has passed through `mark`, or cannot tell any more.
+  bool Covers(const RunMark& mark) const;
+
+  void BeginRun(std::uint64_t run);
+  // REQUIRES: !empty().
+  void Advance() { ++runs_.back().sequence; }
+
+  void AppendTo(std::string* out) const;
+  // The result is meaningless unless the reader is still ok() afterwards.
+  static RunHistory ReadFrom(codec::Reader& reader);
+
+  friend bool operator==(const RunHistory&, const RunHistory&) = default;
+
+ private:
+  std::vector<RunMark> runs_;  // Oldest first.
+  std::uint64_t floor_ = 1;    // Runs with lower sequence numbers are not recorded.
+};
+
+}  // namespace rutile::node
