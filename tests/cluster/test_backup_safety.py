@@ -7,6 +7,7 @@ import signal
 import subprocess
 
 from harness import run
+from s3_mock import SECRET, MockAws
 from test_backup import SMALL_FILES, BackupTest, rows
 
 TIME = r'\d{4}-\d\d-\d\dT[\d:.]+Z'
@@ -138,6 +139,21 @@ class Location(SafetyTest):
         self.assertIn('unfinished', self.assert_ok(self.backup('prune', '--keep', '1')).stderr)
         self.assertEqual([path.parent.name for path in self.files()], ['archive', 'backups', 'checkpoint'])
         self.assert_ok(self.backup('verify'))
+
+    def test_a_bucket_is_locked_too_and_can_be_pruned_when_it_is_full(self):
+        aws = MockAws(self)
+        os.environ.update(AWS_ACCESS_KEY_ID='static', AWS_SECRET_ACCESS_KEY=SECRET)
+        self.folder = 's3://bucket/cluster'
+        at = self.serving().address
+        self.put(at, rows('row', 10000))
+        process = self.slow_backup(at)
+        process.send_signal(signal.SIGSTOP)
+        self.assert_error(self.backup('prune', '--keep', '1'), 1, 'is locked', f'process {process.pid}')
+        process.kill()
+        process.wait()
+        aws.fault = lambda request: request.command == 'PUT' and request.refuse(403, 'QuotaExceeded')
+        self.assert_ok(self.backup('prune', '--keep', '1'))
+        self.assertEqual(list(aws.objects), [])
 
     def test_prune_makes_room_after_a_backup_has_filled_its_disk(self):
         os.mkdir(self.folder)
