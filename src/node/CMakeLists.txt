@@ -17,4 +17,5 @@ rutile_test(node
           leader_tenure_test.cc move_history_test.cc stuck_operations_test.cc
           health_report_test.cc health_test.cc region_survey_test.cc
           cluster_conflicts_test.cc founder_test.cc run_registry_test.cc
+          engine_reset_test.cc
   DEPS base codec env node placement store)
