@@ -308,16 +308,23 @@ void FoundingSession::TakeMember(const std::string& address, const IdentifyRespo
                        ", which has another list or token; to become a member of it, use --join";
     return;
   }
-  const bool is_known_use = IdentifyResponse::StoreUse_IsValid(answer.store_use());
-  survey->replies.members.push_back(
-      {.cluster = ClusterId(answer.cluster_id()),
-       .address = address,
-       .founding = FromProto(answer.founding()),
-       .use = static_cast<node::StoreUse>(is_known_use ? answer.store_use()
-                                                       : IdentifyResponse::UNKNOWN),
-       .node_count = static_cast<std::size_t>(answer.nodes_size()),
-       .has_leader = answer.has_leader(),
-       .is_unused = answer.is_unused()});
+  // Store ids and initial regions follow from the list, so only the original one may use them.
+  const ClusterId cluster(answer.cluster_id());
+  const bool is_original_list = answer.founded_list_id() == spec_.id.value() ||
+                                cluster == spec_.id || cluster == spec_.earlier_id;
+  node::StoreUse use = node::StoreUse::kUnknown;
+  if (answer.store_use() == IdentifyResponse::BY_OTHER) use = node::StoreUse::kByOther;
+  if (answer.store_use() == IdentifyResponse::UNUSED) use = node::StoreUse::kUnused;
+  if (answer.store_use() == IdentifyResponse::BY_ASKER) {
+    use = is_original_list ? node::StoreUse::kByAsker : node::StoreUse::kUnused;
+  }
+  survey->replies.members.push_back({.cluster = cluster,
+                                     .address = address,
+                                     .founding = FromProto(answer.founding()),
+                                     .use = use,
+                                     .node_count = static_cast<std::size_t>(answer.nodes_size()),
+                                     .has_leader = answer.has_leader(),
+                                     .is_unused = is_original_list && answer.is_unused()});
   for (const KnownNode& node : answer.nodes()) {
     if (node.address() == self_.address || contacts_.size() >= kMaxFoundingContacts) continue;
     contacts_.insert(node.address());

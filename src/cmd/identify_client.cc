@@ -39,7 +39,6 @@ Result<IdentifyResponse> IdentifyByStatus(const std::string& bytes, std::uint64_
     const Json silent = member.value("silent_seconds", Json());
     if (node->store_id() != asker || !silent.is_number()) continue;
     out.set_silent_ms(static_cast<std::uint64_t>(silent.get<double>() * 1000));
-    out.set_store_use(IdentifyResponse::BY_OTHER);
   }
   for (const Json& replica : status.value("replicas", Json::array())) {
     if (replica.value("region", std::uint64_t{0}) != store::kPlacementRegion.value()) continue;

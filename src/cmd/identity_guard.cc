@@ -47,6 +47,9 @@ Result<std::unique_ptr<IdentityGuard>> IdentityGuard::Open(
   const Result<node::FoundingRecord> origin = node::LoadFoundingRecord(finder.files);
   if (origin.ok() && origin.value().cluster == identity.cluster && origin.value().founding) {
     ToProto(*origin.value().founding, description.mutable_founding());
+    if (origin.value().store == identity.store) {
+      description.set_founded_list_id(origin.value().list.value());
+    }
   }
   return guard;
 }

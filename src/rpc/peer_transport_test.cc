@@ -46,14 +46,21 @@ class ManualExecutor final : public Executor {
 class Node {
  public:
   Node(std::uint64_t id, std::uint64_t cluster, std::size_t queue_bytes = 64u << 20)
-      : transport_(
-            PeerTransportOptions{
-                .cluster = ClusterId(cluster),
-                .self = StoreId(id),
-                .queue_bytes = queue_bytes,
-                .log = [this](std::string_view line) { logged_.Put(std::string(line)); }},
-            clock_, executor_, std::make_unique<SeededRandom>(id),
-            [](const std::string& address) { return NewChannel(address); }) {
+      : transport_(PeerTransportOptions{
+                       .cluster = ClusterId(cluster),
+                       .self = StoreId(id),
+                       .queue_bytes = queue_bytes,
+                       .introduction = [this] { return introduction_.load(); },
+                       .admit =
+                           [this](StoreId, std::string_view shown) {
+                             admitted_.Put(std::string(shown));
+                             return shown == "stale" ? Status(Code::kFailedPrecondition, "stale")
+                                                     : Status();
+                           },
+                       .on_refused = [this](StoreId by) { refused_by_.Put(by); },
+                       .log = [this](std::string_view line) { logged_.Put(std::string(line)); }},
+                   clock_, executor_, std::make_unique<SeededRandom>(id),
+                   [](const std::string& address) { return NewChannel(address); }) {
     transport_.Start([this](StoreId from, std::string_view message) {
       received_.Put(ToString(from) + ":" + std::string(message));
     });
@@ -75,6 +82,9 @@ class Node {
   ManualExecutor executor_;
   Inbox<std::string> received_;
   Inbox<std::string> logged_;
+  std::atomic<std::shared_ptr<const std::string>> introduction_;
+  Inbox<std::string> admitted_;
+  Inbox<StoreId> refused_by_;
   PeerTransport transport_;
   std::unique_ptr<Server> server_;
 };
@@ -100,6 +110,24 @@ TEST(PeerTransport, DeliversInOrderInBothDirections) {
   EXPECT_EQ(counters.streams_opened, 1u);
   EXPECT_LT(counters.batches, counters.sent);  // What came during a write went out together.
   EXPECT_EQ(counters.dropped_full + counters.dropped_lost + counters.dropped_unknown, 0u);
+}
+
+TEST(PeerTransport, AnIntroductionIsSentWhenItChangesAndItsRefusalEndsTheStream) {
+  Node a(1, 9);
+  Node b(2, 9);
+  b.Listen();
+  a.transport_.SetAddress(StoreId(2), b.address());
+  a.introduction_ = std::make_shared<const std::string>("current");
+  for (const std::string message : {"first", "second"}) {
+    a.transport_.Send(StoreId(2), message);
+    EXPECT_EQ(b.received_.Take(), "1:" + message);
+  }
+  a.introduction_ = std::make_shared<const std::string>("stale");
+  a.transport_.Send(StoreId(2), "third");
+  EXPECT_EQ(a.refused_by_.Take(), StoreId(2));
+  EXPECT_EQ(b.admitted_.Take(), "current");
+  EXPECT_EQ(b.admitted_.Take(), "stale");
+  EXPECT_EQ(b.transport_.counters().received, 2u);
 }
 
 TEST(PeerTransport, LargeMessagesArriveWhole) {
