@@ -48,7 +48,11 @@ std::optional<Instant> Raft::LeaseUntil() const { return core_->LeaseUntil(); }
 
 Effects Raft::Campaign(Instant now) { return core_->Campaign(now); }
 
-Effects Raft::TakeOver(Instant now) { return core_->TakeOver(now); }
+Effects Raft::TakeOver(Instant now, std::vector<Bytes> first_entries) {
+  return core_->TakeOver(now, first_entries);
+}
+
+Effects Raft::ForceCommit(Instant now) { return core_->ForceCommit(now); }
 
 Effects Raft::Beat(Instant now) { return core_->Beat(now); }
 

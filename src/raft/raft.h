@@ -167,7 +167,12 @@ class Raft {
   // Leads without having been elected, and makes itself the only member. For a group whose majority
   // is lost for good: what only others had committed is lost with them, and if they come back, two
   // groups decide apart. Does nothing while there is a leader; begun anew if it comes to nothing.
-  Effects TakeOver(Instant now);
+  // `first_entries` are appended ahead of everything else in the new term, in the same log write,
+  // so the peer cannot lead without them.
+  Effects TakeOver(Instant now, std::vector<Bytes> first_entries = {});
+  // Commits the whole log without a quorum, so that the host can save what it holds. Only for a
+  // group that will never elect a leader again.
+  Effects ForceCommit(Instant now);
   // Speaks to all as the leader, who hear of what is committed then. Else they do with the next
   // append or heartbeat.
   Effects Beat(Instant now);

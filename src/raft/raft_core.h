@@ -25,7 +25,6 @@ namespace rutile::raft {
 class Raft::Core {
  public:
   Core(const Options& options, Start start, Random& random, Instant now);
-
   Effects Tick(Instant now);
   Effects Step(Instant now, Message&& message);
   ProposeResult Propose(Instant now, std::span<Bytes> payloads);
@@ -34,7 +33,8 @@ class Raft::Core {
   Effects ReadIndex(Instant now, ReadId id, Rare<std::string> context);
   std::optional<Instant> LeaseUntil() const;
   Effects Campaign(Instant now);
-  Effects TakeOver(Instant now);
+  Effects TakeOver(Instant now, std::span<Bytes> first_entries);
+  Effects ForceCommit(Instant now);
   Effects Beat(Instant now);
   Effects TransferLeadership(Instant now, PeerId to);
   Effects SetPriority(Instant now, std::int32_t priority);

@@ -71,13 +71,26 @@ Effects Raft::Core::Campaign(Instant now) {
   });
 }
 
-Effects Raft::Core::TakeOver(Instant now) {
-  return Run(now, {.kind = CoreInput::Kind::kCampaign}, [this] {
-    if (!leader_.IsZero() || options_.witness || IsImpaired() || poisoned()) return;
+Effects Raft::Core::TakeOver(Instant now, std::span<Bytes> first_entries) {
+  return Run(now, {.kind = CoreInput::Kind::kCampaign}, [&] {
+    // A learner does not campaign, so it still names a leader that has long been silent.
+    const bool has_leader =
+        !leader_.IsZero() && (RefusesVotes() || ticks_ < options_.election_ticks);
+    if (has_leader || options_.witness) return;
+    // Nobody is left who could bring back the entries that the disk has lost.
+    hard_state_.impaired_until.reset();
     quiet_ = false;
     BecomeCandidate(false);
     takes_over_ = true;
+    for (Bytes& payload : first_entries) {
+      tail_.AppendOwn(term(), EntryType::kNormal, std::move(payload));
+    }
   });
+}
+
+Effects Raft::Core::ForceCommit(Instant now) {
+  return Run(now, {.kind = CoreInput::Kind::kCampaign},
+             [this] { tail_.CommitTo(tail_.last().index); });
 }
 
 void Raft::Core::HandlePreVote(const Message& message) {

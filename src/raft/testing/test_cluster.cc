@@ -227,7 +227,9 @@ ReadId TestCluster::ReadIndex(std::size_t id) {
 
 void TestCluster::Campaign(std::size_t id) { Absorb(At(id), raft(id).Campaign(now_)); }
 
-void TestCluster::TakeOver(std::size_t id) { Absorb(At(id), raft(id).TakeOver(now_)); }
+void TestCluster::TakeOver(std::size_t id, std::vector<Bytes> first_entries) {
+  Absorb(At(id), raft(id).TakeOver(now_, std::move(first_entries)));
+}
 
 void TestCluster::Transfer(std::size_t from, std::size_t to) {
   Absorb(At(from), raft(from).TransferLeadership(now_, PeerId(to)));

@@ -88,7 +88,7 @@ class TestCluster {
   void Destroy(std::size_t id);
   ReadId ReadIndex(std::size_t id);
   void Campaign(std::size_t id);
-  void TakeOver(std::size_t id);
+  void TakeOver(std::size_t id, std::vector<Bytes> first_entries = {});
   void Transfer(std::size_t from, std::size_t to);
   void SetPriority(std::size_t id, std::int32_t priority);
   void SetLimits(std::size_t id, const Limits& limits);
