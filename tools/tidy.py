@@ -37,9 +37,11 @@ LAYERS = {
     'rpc_services': {'base', 'codec', 'env', 'mvcc', 'txn', 'cop', 'store', 'kv', 'placement', 'proto', 'rpc_seam'},
     'rpc': BELOW_NODE | {'access', 'client', 'cop', 'node', 'proto', 'rpc_http', 'rpc_seam', 'rpc_services',
                          'rpc_wire'},
+    'recovery': BELOW_NODE | {'client', 'node', 'proto', 'rpc_services'},
     'cmd': BELOW_NODE | {'access', 'backup', 'client', 'client_grpc', 'cop', 'node', 'proto', 'rpc', 'rpc_seam',
-                         'rpc_services', 'rpc_wire', 'bench', 'sim'},
-    'sim': BELOW_NODE | {'client', 'node', 'proto', 'rpc_services', 'testing', 'raft_testing', 'sim_oracle', 'sim_picture'},
+                         'rpc_services', 'rpc_wire', 'bench', 'sim', 'recovery'},
+    'sim': BELOW_NODE | {'client', 'node', 'proto', 'rpc_services', 'testing', 'raft_testing', 'sim_oracle', 'sim_picture',
+                         'recovery'},
     'bench': BELOW_NODE | {'client', 'client_grpc', 'cop', 'node', 'proto', 'rpc', 'testing'},
     'testing': set(),
 }

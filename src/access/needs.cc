@@ -91,7 +91,7 @@ NeedTable ListNeeds() {
   List(&table, "/", kAnyUser, {"backup.Backup/backup", "cdcpb.ChangeData/EventFeedV2"});
   List(&table, "/grpc.health.v1.Health/", {.kind = Kind::kNothing, .is_administration = false},
        {"Check"});
-  List(&table, "/rutile.", kReadAll, {"Node/Status", "Node/Cluster"});
+  List(&table, "/rutile.", kReadAll, {"Recovery/Survey", "Node/Status", "Node/Cluster"});
   List(&table, "/rutile.", {.is_administration = false},
        {"Backup/Export", "Operator/GetSettings", "Operator/CheckSetting", "Operator/GetAccess"});
   List(&table, "/rutile.Node/", {.kind = Kind::kNode}, {"Join"});

@@ -6,7 +6,7 @@ find_package(nlohmann_json REQUIRED)
 # CLI11's header is by far the most expensive one, and half of the files declare options.
 add_executable(rutile
   bench.cc client_session.cc cluster_table.cc config_file.cc copy_pairs.cc fail.cc free_port.cc gc.cc gc_life.cc
-  hot_table.cc key_commands.cc keyspace.cc line_editor.cc lock_waits.cc lost_regions.cc main.cc make_room.cc node_command.cc node_status.cc options.cc
+  hot_table.cc key_commands.cc keyspace.cc line_editor.cc lock_waits.cc main.cc make_room.cc node_command.cc node_status.cc options.cc
   output.cc own_cluster.cc pair_lines.cc playground.cc progress.cc read_file.cc recover.cc region.cc region_key.cc
   region_operator.cc replica_table.cc serve.cc server.cc
   shell_history.cc sim_command.cc sim_jobs.cc sim_run.cc sim_scenarios.cc sim_totals.cc status.cc
@@ -22,13 +22,13 @@ add_executable(rutile
   archive_loop.cc client_files.cc
   directory_check.cc founding.cc identify_client.cc identity_guard.cc)
 target_link_libraries(rutile PRIVATE
-  rutile_backup rutile_cop rutile_load rutile_sim rutile_rpc rutile_node rutile_client rutile_client_grpc rutile_options rutile_warnings
+  rutile_backup rutile_cop rutile_load rutile_sim rutile_recovery rutile_rpc rutile_node rutile_client rutile_client_grpc rutile_options rutile_warnings
   CLI11::CLI11 nlohmann_json::nlohmann_json ${LIBEDIT} ${PROFILER})
 target_precompile_headers(rutile PRIVATE <CLI/CLI.hpp>)
 rutile_allocator(rutile)
 
 # What needs no cluster. Commands as people use them: tests/cluster.
 rutile_test(cmd
-  SOURCES lost_regions.cc lost_regions_test.cc pair_lines.cc pair_lines_test.cc read_file.cc text.cc text_lines.cc text_lines_test.cc
+  SOURCES pair_lines.cc pair_lines_test.cc read_file.cc text.cc text_lines.cc text_lines_test.cc
   DEPS base
   LIBS nlohmann_json::nlohmann_json)

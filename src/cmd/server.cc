@@ -34,6 +34,7 @@
 #include "env/posix/posix_files.h"
 #include "node/known_nodes.h"
 #include "node/node.h"
+#include "recovery/service.h"
 #include "rpc/access_calls.h"
 #include "rpc/backup_calls.h"
 #include "rpc/connection_limit.h"
@@ -401,6 +402,9 @@ Status Server::Parts::FindCluster(const Process& process) {
 void Server::Parts::TakeNodes(const std::vector<placement::Member>& nodes) {
   if (is_removed_) return;
   for (const placement::Member& node : nodes) transport_->SetAddress(node.store, node.address);
+  for (const auto& lost : recovery::FencedNodes(*node_)) {
+    transport_->SetAddress(lost.store, lost.address);
+  }
   {
     MutexLock lock(nodes_mutex_);
     nodes_ = nodes;
@@ -635,6 +639,7 @@ Status Server::Parts::Listen(const Process& process) {
   status_ = std::make_unique<rpc::NodeService>(*node_);
   status_->Register(&methods);
   rpc::RegisterMembershipCalls(*node_, &methods);
+  recovery::RegisterRecoveryCalls(*node_, &methods);
   rpc::RegisterBackupCalls(*node_, &methods);
   rpc::RegisterAccessCalls(*node_, &methods);
   settings_->Register(node_->placement(), &methods);

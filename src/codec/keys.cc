@@ -76,4 +76,6 @@ std::string LostRangeKeysEnd() { return After(kLostRange); }
 
 std::string NodeIdentityKey() { return {kNode, 'i'}; }
 
+std::string StoreFenceKey() { return {kNode, 'f'}; }
+
 }  // namespace rutile::codec

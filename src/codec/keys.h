@@ -18,6 +18,7 @@ namespace rutile::codec {
 //     'R' u64be(region) 'd'    descriptor of a region
 //     'R' u64be(region) 's'    up to where garbage of a region may have been collected
 //     'R' u64be(region) 't'    the last peer of a region that was destroyed here
+//     'S' 'f'                  stores that `rutile recover` has fenced
 //     'S' 'i'                  identity of the node
 
 // Of a user's key. Keys of users sort as they do without the prefix.
@@ -48,5 +49,6 @@ std::string LostRangeKeysBegin();
 std::string LostRangeKeysEnd();
 
 std::string NodeIdentityKey();
+std::string StoreFenceKey();
 
 }  // namespace rutile::codec

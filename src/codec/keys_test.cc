@@ -23,6 +23,7 @@ TEST(Keys, GoldenBytes) {
   EXPECT_EQ(PlacementKeysBegin(), "P");
   EXPECT_EQ(PlacementKeysEnd(), "Q");
   EXPECT_EQ(NodeIdentityKey(), "Si");
+  EXPECT_EQ(StoreFenceKey(), "Sf");
 }
 
 TEST(Keys, UserKeysKeepTheirOrder) {

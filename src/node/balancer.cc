@@ -11,6 +11,7 @@
 #include "node/placement_group.h"
 #include "node/stuck_operations.h"
 #include "placement/scheduling_rules.h"
+#include "store/salvage.h"
 
 namespace rutile::node {
 namespace {
@@ -187,6 +188,7 @@ bool Balancer::IsPlanDue(const placement::State& state, Instant now) {
 // --- What was begun.
 
 Duration Balancer::SilenceOf(const placement::StoreStatus& store) const {
+  if (parts_.store.salvage().fence().Contains(store.info.id)) return Duration::max();
   // Who was not heard of since this node began was silent for at least as long as it leads.
   return store.silent_for.value_or(tenure_.length());
 }

@@ -107,6 +107,7 @@ store::Store::Observer Node::ObserverOf(const Environment& environment) {
       balancer_->OnOrder(datagram.payload);
     }
   };
+  observer.on_fenced_message = [this](StoreId from) { placement_->TellRemoved(from); };
   observer.known_stores = [this] {
     std::vector<StoreId> stores;
     for (const placement::StoreStatus& one : placement_->Stores()) {

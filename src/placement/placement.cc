@@ -520,6 +520,19 @@ std::uint32_t Placement::LoadOf(RegionId region) const {
   return NumberOf(loads_, region);
 }
 
+void Placement::TellRemoved(StoreId store) {
+  store_.SendDatagram(store,
+                      {.channel = kReportChannel, .payload = {static_cast<char>(kRemovedFormat)}});
+}
+
+std::vector<StoreInfo> Placement::Reporters() const {
+  std::vector<StoreInfo> all;
+  MutexLock lock(mutex_);
+  all.reserve(reporters_.size());
+  for (const auto& [id, info] : reporters_) all.push_back(info);
+  return all;
+}
+
 void Placement::TakeReport(std::string_view payload) {
   codec::Reader reader(payload);
   if (reader.Fixed8() != kReportFormat) return;  // From a version of another time.
@@ -530,13 +543,11 @@ void Placement::TakeReport(std::string_view payload) {
   info.version = reader.Bytes();
   if (!reader.ok()) return;
   addresses_.Learn(info.id, info.address);
-  if (View()->StateOf(info.id) == StoreState::kGone) {
-    return store_.SendDatagram(
-        info.id, {.channel = kReportChannel, .payload = {static_cast<char>(kRemovedFormat)}});
-  }
+  if (View()->StateOf(info.id) == StoreState::kGone) return TellRemoved(info.id);
   {
     MutexLock lock(mutex_);
     heard_[info.id] = clock_.Now();
+    reporters_[info.id] = info;
     given_up_.erase(info.id);
     while (!reader.rest().empty()) {
       Result<store::Region> region = store::DecodeRegion(reader.Bytes());

@@ -120,6 +120,8 @@ class Placement {
                                 std::size_t limit) const;
   // Without those that have gone, unless they are wanted.
   std::vector<StoreStatus> Stores(bool with_gone = false) const;
+  std::vector<StoreInfo> Reporters() const;  // All that have reported here, registered or not.
+  void TellRemoved(StoreId store);           // The node stops for good when it gets this.
   // Return the size that the region's leader has reported last, in bytes and in whole MiB.
   std::uint64_t BytesOf(RegionId region) const;
   std::uint32_t SizeOf(RegionId region) const;
@@ -264,6 +266,7 @@ class Placement {
   RecentRegions busy_ GUARDED_BY(mutex_){Seconds(1800)};
   RecentRegions to_scatter_ GUARDED_BY(mutex_){Seconds(120)};
   std::map<StoreId, Instant> heard_ GUARDED_BY(mutex_);
+  std::map<StoreId, StoreInfo> reporters_ GUARDED_BY(mutex_);
   // By order, though nobody may write that into placement's log yet. They hold nothing back.
   std::set<StoreId> given_up_ GUARDED_BY(mutex_);
   // The last news of a node.

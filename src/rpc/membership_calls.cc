@@ -17,6 +17,7 @@
 #include "proto/rutile/node.pb.h"
 #include "rpc/node_changes.h"
 #include "rpc/replacement_guard.h"
+#include "store/salvage.h"
 
 namespace rutile::rpc {
 namespace {
@@ -283,12 +284,13 @@ void RegisterMembershipCalls(node::Node& node, Methods* methods) {
   methods->Handle<GoOnAloneRequest, GoOnAloneResponse>(
       "/rutile.Node/GoOnAlone",
       [&node](const GoOnAloneRequest& request, GoOnAloneResponse* response, Done done) {
-        node.store().GoOnAlone(RegionId(request.region_id()),
-                               [response, done = std::move(done)](const Status& status) mutable {
-                                 if (!status.ok())
-                                   response->set_error(std::string(status.message()));
-                                 done();
-                               });
+        // Only `rutile recover` of earlier releases calls this.
+        node.store().salvage().TakeOver(
+            RegionId(request.region_id()), {},
+            [response, done = std::move(done)](const Status& status) mutable {
+              if (!status.ok()) response->set_error(std::string(status.message()));
+              done();
+            });
       });
   methods->Handle<SetNodeRequest, SetNodeResponse>(
       "/rutile.Node/SetNode",

@@ -8,6 +8,7 @@ rutile_library(store
           lease_guard.cc
           disk_monitor.cc stall_detector.cc
           damage_repair.cc
+          salvage.cc store_fence.cc
   DEPS base codec env raft wal engine)
 
 # With the keys' state machine, since regions need one.
@@ -17,5 +18,6 @@ rutile_test(store
           node_beat_test.cc proposals_test.cc quiet_store_test.cc rebuild_test.cc region_map_test.cc slow_snapshot_test.cc snapshot_test.cc
           merge_test.cc split_test.cc ticker_test.cc lease_guard_test.cc
           stall_detector_test.cc
+          store_fence_test.cc
   DEPS store kv engine_testing)
 set_tests_properties(store PROPERTIES COST 90)

@@ -696,7 +696,10 @@ void Replica::CollectStatus(UniqueFunction<void(std::optional<ReplicaStatus>)> d
         .poisoned = raft_.poisoned() ? "see the log" : "",
         .waiting_writes = admission_.writes(),
         .waiting_write_bytes = admission_.write_bytes(),
-        .waiting_reads = admission_.reads()});
+        .waiting_reads = admission_.reads(),
+        .last_term = tail.last().term,
+        .configuration = raft_.configuration(),
+        .installs_snapshot = installing_.has_value()});
   });
 }
 

@@ -60,7 +60,8 @@ class Replica final : public Ticker::Client, public std::enable_shared_from_this
   // From the store `from`; zero for a message of this store to its own replica.
   void OnMessage(StoreId from, raft::Message message, std::uint64_t pledge = 0);
   void TransferLeadership(PeerId to);
-  void GoOnAlone(UniqueFunction<void(Status)> done);  // See Store::GoOnAlone.
+  void TakeOver(std::vector<std::string> first_commands, UniqueFunction<void(Status)> done);
+  void ForceCommit();  // Store::Salvage describes TakeOver() and ForceCommit().
   void OnPledgeQuery(const PledgeQuery& query);
   // Its log keeps old segments alive: a replica whose clock is stopped lets go of what it may.
   void CollectIfQuiet();

@@ -15,21 +15,35 @@ constexpr Duration kTellAgain = Seconds(1);
 
 }  // namespace
 
-void Replica::GoOnAlone(UniqueFunction<void(Status)> done) {
-  parts_.executor.Post(WhileAlive([this, done = std::move(done)]() mutable {
-    const std::string region = "region " + ToString(region_id_);
-    if (retired_ || region_->IsWaiting()) {
-      return done(Status(Code::kFailedPrecondition, region + " has no data here"));
-    }
-    if (!raft_.leader().IsZero()) {
-      return done(Status(Code::kFailedPrecondition,
-                         region + " has a leader, peer " + ToString(raft_.leader())));
-    }
-    RUTILE_LOG(parts_.logger, kWarn, "a region goes on without its majority, by order",
-               {"region", ToString(region_id_)}, {"last", ToString(raft_.tail().last())},
-               {"without", ToString(raft_.configuration())});
-    Handle(raft_.TakeOver(parts_.clock.Now()));
-    done({});
+void Replica::TakeOver(std::vector<std::string> first_commands, UniqueFunction<void(Status)> done) {
+  parts_.executor.Post(
+      WhileAlive([this, commands = std::move(first_commands), done = std::move(done)]() mutable {
+        const std::string region = "region " + ToString(region_id_);
+        if (retired_ || region_->IsWaiting()) {
+          return done(Status(Code::kFailedPrecondition, region + " has no data here"));
+        }
+        std::vector<Bytes> entries;
+        entries.reserve(commands.size());
+        for (std::string& command : commands) entries.emplace_back(std::move(command));
+        const Term before = raft_.term();
+        const LogId last = raft_.tail().last();
+        Handle(raft_.TakeOver(parts_.clock.Now(), std::move(entries)));
+        if (raft_.term() == before) {
+          return done(Status(Code::kFailedPrecondition,
+                             region + " has a leader, peer " + ToString(raft_.leader())));
+        }
+        RUTILE_LOG(parts_.logger, kWarn, "a region goes on without its majority, by order",
+                   {"region", ToString(region_id_)}, {"last", ToString(last)},
+                   {"without", ToString(raft_.configuration())});
+        done({});
+      }));
+}
+
+void Replica::ForceCommit() {
+  parts_.executor.Post(WhileAlive([this] {
+    // A replica that applied its own removal would destroy the data that are to be saved.
+    if (retired_ || region_->IsWaiting() || !raft_.configuration().IsMember(self_)) return;
+    Handle(raft_.ForceCommit(parts_.clock.Now()));
   }));
 }
 

@@ -38,6 +38,10 @@ struct ReplicaStatus {
   std::size_t waiting_writes = 0;
   std::size_t waiting_write_bytes = 0;
   std::size_t waiting_reads = 0;
+  Term last_term = {};
+  // The configuration in force, which is the newest in the log. `region` has the applied one.
+  raft::Configuration configuration = {};
+  bool installs_snapshot = false;
 };
 
 }  // namespace rutile::store

@@ -7,6 +7,7 @@
 #include "base/exceptions.h"
 #include "base/probe.h"
 #include "store/disk_monitor.h"
+#include "store/salvage.h"
 
 namespace rutile::store {
 namespace {
@@ -98,6 +99,7 @@ Store::Store(Options options, Parts parts, std::unique_ptr<wal::LogStreams> logs
       [this](StoreId to, std::string message) { parts_.transport.Send(to, std::move(message)); },
       [this](const SnapshotPart& part) { return ClaimSnapshot(part); },
       [this](const SnapshotPart& part) { ReceiveSnapshot(part); });
+  salvage_ = std::make_unique<Salvage>(*this);
 }
 
 Store::~Store() = default;
@@ -111,6 +113,7 @@ Result<std::unique_ptr<Store>> Store::Open(Options options, Parts parts,
   }
   std::unique_ptr<Store> store(
       new Store(std::move(options), std::move(parts), std::move(opened.logs), std::move(observer)));
+  RUTILE_RETURN_IF_ERROR(store->salvage_->LoadFence());
   RUTILE_RETURN_IF_ERROR(store->Recover(opened.regions, initial));
   store->disk_monitor_->Open();
   return store;
@@ -287,12 +290,6 @@ void Store::TransferLeadership(RegionId region, PeerId to) {
   if (const auto replica = Find(region)) replica->TransferLeadership(to);
 }
 
-void Store::GoOnAlone(RegionId region, UniqueFunction<void(Status)> done) {
-  const std::shared_ptr<Replica> replica = Find(region);
-  if (replica != nullptr) return replica->GoOnAlone(std::move(done));
-  done(Status(Code::kNotFound, "region " + ToString(region) + " is not on this store"));
-}
-
 void Store::ChangeMembers(const RequestHeader& header, std::vector<MemberStep> steps,
                           ChangeDone done) {
   if (header.store != StoreId() && header.store != options_.id) {
@@ -361,6 +358,10 @@ void Store::Send(StoreId to, std::string message) { parts_.transport.Send(to, st
 
 void Store::Receive(StoreId from, std::string_view bytes) {
   log_metrics_.messages.Add();
+  if (salvage_->fence().Contains(from)) {
+    if (observer_.on_fenced_message) observer_.on_fenced_message(from);
+    return;
+  }
   Result<PeerMessage> decoded = DecodePeerMessage(bytes, &log_memory_);
   if (!decoded.ok()) {
     RUTILE_LOG(parts_.logger, kWarn, "a message from another store was dropped",

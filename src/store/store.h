@@ -109,9 +109,8 @@ class Store final : private Replica::Host {
   Region WhatIsKnown(RegionId region) const;
   void TakeNews(Region region);  // That was applied somewhere: its replica here may have to go.
   void TransferLeadership(RegionId region, PeerId to);
-  // The replica here leads from now on, alone: for a region whose majority is lost for good (see
-  // raft::Raft::TakeOver). `done` gets kFailedPrecondition where the region has a leader.
-  void GoOnAlone(RegionId region, UniqueFunction<void(Status)> done);
+  class Salvage;  // Recovery from the loss of a majority: see salvage.h.
+  Salvage& salvage() { return *salvage_; }
   // Changes who has replicas of a region: all of `steps` or none (see PlanChange). Ids of
   // new peers are fresh ones of placement. `done` runs on an executor of the store, or at once.
   void ChangeMembers(const RequestHeader& header, std::vector<MemberStep> steps, ChangeDone done);
@@ -270,6 +269,7 @@ class Store final : private Replica::Host {
   DamageRepair repair_{RepairParts()};
   std::atomic<std::uint64_t> changes_ = 0;
   LoadSamples samples_;
+  std::unique_ptr<Salvage> salvage_;
 
   mutable Mutex mutex_;
   // One replica of a region at a time. A retired one stays until nothing of it is left on disk, and

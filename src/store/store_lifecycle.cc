@@ -16,6 +16,7 @@
 #include "base/probe.h"
 #include "codec/keys.h"
 #include "engine/delete_range.h"
+#include "store/salvage.h"
 #include "store/store.h"
 
 namespace rutile::store {
@@ -98,6 +99,7 @@ void Store::OnRetired(PeerId self, const Region& applied, const Region& last, bo
   const RegionId region = applied.id;
   const std::shared_ptr<Replica> replica = Find(region);
   if (replica == nullptr) return;  // The store has stopped: the next start goes on.
+  if (salvage_->TakeRetired(replica, applied)) return;
   const Ending ending{.self = self,
                       // One that only waited has nothing to forget, and may be wanted again.
                       .buried = !applied.IsWaiting() || last.HasRemoved(self) || is_removed,

@@ -22,6 +22,8 @@ struct StoreObserver {
   std::function<void(const Replica&)> on_region_changed = {};
   // A datagram of `channel` from another store. On a transport's thread.
   std::function<void(StoreId from, const Datagram&)> on_datagram = {};
+  // A message from a fenced store was dropped. Called on a transport's thread.
+  std::function<void(StoreId from)> on_fenced_message = {};
   // All stores of the cluster, as far as this node has heard: who else may know of a region. On
   // any executor.
   std::function<std::vector<StoreId>()> known_stores = {};

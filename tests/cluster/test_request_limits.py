@@ -124,6 +124,8 @@ METHODS = {
     '/rutile.Operator/ChangeAccess': {'kind': 2, 'role': b'r', 'grant': {}},
     **{'/rutile.Node/' + name: {} for name in 'Status Cluster TransferLeadership GoOnAlone SetNode Peer'.split()},
     '/rutile.Node/Identify': {'store_id': 2},
+    '/rutile.Recovery/Survey': {'detail': 2},
+    '/rutile.Recovery/Step': {},
     '/rutile.Node/ChangeMembers': {'region_id': 2},
     '/rutile.Node/SplitRegion': {'region_id': 2, 'key': b''},
     '/rutile.Node/CreateKeyspace': {'name': b'ks'},

@@ -1,0 +1,55 @@
+#pragma once
+
+#include <iterator>
+#include <map>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "base/key_range.h"
+
+namespace rutile::recovery {
+
+// Assigns values to disjoint key ranges. A key keeps the first value that it is given.
+template <class Value>
+class RangeMap {
+ public:
+  using Piece = std::pair<KeyRange, Value>;
+
+  // Gives `value` to the keys of `range` that have none yet. Returns their ranges, in order.
+  std::vector<KeyRange> Fill(const KeyRange& range, const Value& value) {
+    std::vector<KeyRange> gaps = Gaps(range);
+    for (const KeyRange& gap : gaps) pieces_.emplace(gap.lower, Piece(gap, value));
+    return gaps;
+  }
+
+  // Returns the pieces that overlap `range`, cut to it and in order.
+  std::vector<Piece> Within(const KeyRange& range) const {
+    std::vector<Piece> found;
+    auto next = pieces_.upper_bound(range.lower);
+    if (next != pieces_.begin()) next = std::prev(next);
+    for (; next != pieces_.end() && (range.upper.empty() || next->first < range.upper); ++next) {
+      KeyRange common = next->second.first.Within(range);
+      if (!common.empty()) found.emplace_back(std::move(common), next->second.second);
+    }
+    return found;
+  }
+
+  // Returns the parts of `range` that have no value, in order.
+  std::vector<KeyRange> Gaps(const KeyRange& range) const {
+    std::vector<KeyRange> gaps;
+    KeyRange rest = range;
+    for (const auto& [keys, value] : Within(range)) {
+      if (rest.lower < keys.lower) gaps.push_back({rest.lower, keys.lower});
+      if (keys.upper.empty()) return gaps;
+      rest.lower = keys.upper;
+    }
+    if (!rest.empty()) gaps.push_back(std::move(rest));
+    return gaps;
+  }
+
+ private:
+  std::map<std::string, Piece> pieces_;  // The key is the piece's lower bound.
+};
+
+}  // namespace rutile::recovery

@@ -1,0 +1,117 @@
+#include "recovery/report.h"
+
+#include <string_view>
+
+#include "codec/api_version.h"
+#include "codec/memcomparable.h"
+
+namespace rutile::recovery {
+namespace {
+
+std::string HexOf(std::string_view bytes) {
+  static constexpr std::string_view kDigits = "0123456789abcdef";
+  std::string out;
+  for (const char c : bytes) {
+    const auto byte = static_cast<unsigned char>(c);
+    out += {kDigits[byte >> 4], kDigits[byte & 15]};
+  }
+  return out;
+}
+
+std::string EscapeKey(std::string_view key) {
+  std::string out;
+  for (const char c : key) {
+    const bool is_plain = c >= 0x20 && c < 0x7F && c != '\\';
+    out += is_plain ? std::string(1, c) : "\\x" + HexOf({&c, 1});
+  }
+  return out;
+}
+
+std::string DescribeSalvaged(const SalvagedRange& range, const Roster& roster) {
+  std::string line = DescribeRegion(range.region, range.keys) + ": goes on with " +
+                     roster.NameOf(range.store) + ", whose log ends at " + ToString(range.last) +
+                     "; it knows that all up to " + ToString(range.committed) +
+                     " was committed. Writes after that end are lost";
+  if (range.is_stale) line += "; this replica has missed a split or merge, so there may be many";
+  return line;
+}
+
+// Returns the user keys whose memcomparable form lies in `borders`. The result may be empty.
+KeyRange DecodeBorders(const KeyRange& borders) {
+  KeyRange keys{codec::FirstMemcomparableFrom(borders.lower), {}};
+  if (borders.upper.empty()) return keys;
+  keys.upper = codec::FirstMemcomparableFrom(borders.upper);
+  // An empty upper bound would mean the end of all keys.
+  return keys.upper.empty() ? KeyRange{"-", "-"} : keys;
+}
+
+void AddCommand(const std::string& choice, const KeyRange& keys, std::vector<std::string>* out) {
+  if (keys.empty()) return;
+  std::string command = "rutile backup restore LOCATION " + choice;
+  if (keys != KeyRange()) command += " --format hex";
+  if (!keys.lower.empty()) command += " --start " + HexOf(keys.lower);
+  if (!keys.upper.empty()) command += " --end " + HexOf(keys.upper);
+  out->push_back(std::move(command));
+}
+
+void AddKeyspaceCommands(const KeyRange& keys, std::uint32_t id, const std::string& name,
+                         std::vector<std::string>* out) {
+  for (const codec::KeyMode mode : {codec::KeyMode::kRaw, codec::KeyMode::kTransactional}) {
+    const std::string prefix = codec::KeyspacePrefix(mode, id);
+    const KeyRange common = keys.Within(KeyRange::WithPrefix(prefix));
+    if (common.empty()) continue;
+    const auto strip = [&](const std::string& key) {
+      return key.starts_with(prefix) ? key.substr(prefix.size()) : std::string();
+    };
+    AddCommand(
+        "--keyspace " + name + (mode == codec::KeyMode::kRaw ? " --keys raw" : " --keys txn"),
+        {strip(common.lower), strip(common.upper)}, out);
+  }
+}
+
+}  // namespace
+
+std::string DescribeKeys(const KeyRange& keys) {
+  return (keys.lower.empty() ? "first" : EscapeKey(keys.lower)) + " ... " +
+         (keys.upper.empty() ? "last" : EscapeKey(keys.upper));
+}
+
+std::string DescribeRegion(RegionId region, const KeyRange& keys) {
+  return (region.IsZero() ? "keys" : "region " + ToString(region)) + " (" +
+         (region == store::kPlacementRegion ? "placement" : DescribeKeys(keys)) + ")";
+}
+
+std::vector<std::string> DescribePlan(const Plan& plan, const Roster& roster) {
+  std::vector<std::string> lines;
+  if (plan.placement) lines.push_back(DescribeSalvaged(*plan.placement, roster));
+  for (const SalvagedRange& range : plan.salvaged) lines.push_back(DescribeSalvaged(range, roster));
+  for (const LostRange& range : plan.lost) {
+    lines.push_back(DescribeRegion(range.region, range.keys) +
+                    ": no replica is left, all of it is lost; it will be recreated empty");
+  }
+  return lines;
+}
+
+std::vector<std::string> RestoreCommands(const std::vector<LostRange>& lost,
+                                         const std::map<std::uint32_t, std::string>& keyspaces) {
+  std::vector<KeyRange> joined;
+  for (const LostRange& range : lost) {
+    if (!joined.empty() && joined.back().upper == range.keys.lower) {
+      joined.back().upper = range.keys.upper;
+    } else {
+      joined.push_back(range.keys);
+    }
+  }
+  std::vector<std::string> commands;
+  for (const KeyRange& borders : joined) {
+    const KeyRange decoded = DecodeBorders(borders);
+    if (keyspaces.empty()) {
+      AddCommand("--keys raw", borders, &commands);
+      AddCommand("--keys txn", decoded, &commands);
+    }
+    for (const auto& [id, name] : keyspaces) AddKeyspaceCommands(decoded, id, name, &commands);
+  }
+  return commands;
+}
+
+}  // namespace rutile::recovery

@@ -1,0 +1,274 @@
+#include "recovery/service.h"
+
+#include <algorithm>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "proto/rutile/recovery.pb.h"
+#include "recovery/survey.h"
+#include "store/salvage.h"
+
+namespace rutile::recovery {
+namespace {
+
+using StepDone = UniqueFunction<void(Status)>;
+
+// Far more than a recovery needs, and far too little to exhaust the ids.
+constexpr std::uint64_t kMaxAllocatedIds = std::uint64_t{1} << 32;
+
+// Runs `done` with the first error once all copies of the pointer to it are gone.
+class Join {
+ public:
+  explicit Join(StepDone done) : done_(std::move(done)) {}
+  Join(const Join&) = delete;
+  Join& operator=(const Join&) = delete;
+  ~Join() { done_(std::move(status_)); }
+
+  void Add(const Status& status) {
+    MutexLock lock(mutex_);
+    if (status_.ok()) status_ = status;
+  }
+
+ private:
+  StepDone done_;
+  Mutex mutex_;
+  Status status_;
+};
+
+void AddNodes(node::Node& node, Duration uptime, SurveyResponse* out) {
+  std::set<StoreId> listed;
+  const auto add = [&](const placement::StoreInfo& info, bool is_removed, Duration silent_for) {
+    if (!listed.insert(info.id).second) return;
+    SurveyResponse::Node* record = out->add_nodes();
+    record->set_store_id(info.id.value());
+    record->set_name(info.name);
+    record->set_address(info.address);
+    record->set_is_removed(is_removed);
+    record->set_silent_ms(static_cast<std::uint64_t>(ToMilliseconds(silent_for)));
+  };
+  for (const placement::StoreStatus& one : node.placement().Stores(/*with_gone=*/true)) {
+    add(one.info, one.state == placement::StoreState::kGone, one.silent_for.value_or(uptime));
+  }
+  // A stale replica of placement does not know the nodes that joined later. They still report.
+  for (const placement::StoreInfo& info : node.placement().Reporters()) add(info, false, uptime);
+}
+
+void AddReplica(const store::ReplicaStatus& in, SurveyResponse::Replica* out) {
+  out->set_region(store::EncodeRegion(in.region));
+  out->set_peer_id(in.self.value());
+  for (const PeerId id : in.configuration.voters) out->add_voters(id.value());
+  for (const PeerId id : in.configuration.outgoing) out->add_outgoing(id.value());
+  out->set_is_member(in.configuration.IsMember(in.self));
+  out->set_last_term(in.last_term.value());
+  out->set_last_index(in.last.value());
+  out->set_committed(in.committed.value());
+  out->set_applied(in.applied.value());
+  out->set_is_leader(in.role == raft::Role::kLeader);
+  out->set_is_impaired(in.impaired_until.has_value());
+  out->set_is_poisoned(!in.poisoned.empty());
+  out->set_installs_snapshot(in.installs_snapshot);
+}
+
+void AddKnownRegions(node::Node& node, SurveyResponse* out) {
+  out->set_has_lost_tombstones(node.store().salvage().has_lost_tombstones());
+  for (const store::Tombstone& tombstone : node.store().salvage().Tombstones()) {
+    SurveyResponse::Tombstone* added = out->add_tombstones();
+    added->set_region(store::EncodeRegion(tombstone.last));
+    added->set_peer_id(tombstone.peer.value());
+  }
+  for (const placement::Route& route : node.placement().ScanRoutes("", "", 0)) {
+    // A route without a leader is only a founder's guess from the start of the cluster.
+    if (!route.leader) continue;
+    SurveyResponse::Route* added = out->add_routes();
+    added->set_region(store::EncodeRegion(route.region));
+    added->set_leader_store_id(route.leader->store.value());
+  }
+  if (node.identity().api != codec::ApiVersion::kV2) return;
+  const std::shared_ptr<const placement::State> state = node.placement().View();
+  for (const auto& [id, keyspace] : state->keyspaces) {
+    (*out->mutable_keyspaces())[id] = keyspace.name;
+  }
+}
+
+// Placement serves if it grants a timestamp, and another region if it admits a linearizable read.
+void Probe(node::Node& node, RegionId region, SurveyResponse::Replica* out,
+           const std::shared_ptr<Join>& join) {
+  if (region == store::kPlacementRegion) {
+    return node.placement().GetTimestamps(
+        1, [out, join](const Result<placement::Timestamp>& got) { out->set_serves(got.ok()); });
+  }
+  node.store().CatchUp(region, [out, join](const std::optional<store::RegionError>& error) {
+    out->set_serves(!error);
+  });
+}
+
+void AnswerSurvey(node::Node& node, Duration uptime, SurveyRequest::Detail detail,
+                  SurveyResponse* out, rpc::Done done) {
+  store::Store::Salvage& salvage = node.store().salvage();
+  const std::shared_ptr<const placement::State> state = node.placement().View();
+  out->set_cluster_id(node.identity().cluster.value());
+  out->set_store_id(node.identity().store.value());
+  AddNodes(node, uptime, out);
+  for (const StoreId store : salvage.fence().stores()) out->add_fenced(store.value());
+  out->set_is_recovering(salvage.fence().is_recovering());
+  // This comes before the replicas are listed, so zero means that the list has all results.
+  out->set_pending_steps(salvage.pending());
+  out->set_next_id(state->next_id);
+  out->set_clock_ms(std::max(node.cluster_clock().WallMillis(), state->timestamp_bound_ms));
+  if (detail == SurveyRequest::NODES) return done();
+  AddKnownRegions(node, out);
+  node.store().CollectStatus([&node, detail, out, done = std::move(done)](
+                                 const std::vector<store::ReplicaStatus>& replicas) mutable {
+    const auto join =
+        std::make_shared<Join>([done = std::move(done)](const Status&) mutable { done(); });
+    for (const store::ReplicaStatus& replica : replicas) {
+      SurveyResponse::Replica* added = out->add_replicas();
+      AddReplica(replica, added);
+      if (detail == SurveyRequest::PROBE && added->is_leader()) {
+        Probe(node, replica.region.id, added, join);
+      }
+    }
+  });
+}
+
+// The lost leader may have granted ids and timestamps that this replica never heard of. The
+// commands that skip them precede every other entry of the new term.
+void TakeOverPlacement(node::Node& node, const RecoveryStepRequest::TakeOverPlacement& request,
+                       StepDone done) {
+  const std::shared_ptr<const placement::State> state = node.placement().View();
+  const std::uint64_t skipped = std::max(request.min_next_id(), state->next_id) - state->next_id;
+  std::vector<std::string> commands = {
+      placement::EncodeCommand(placement::RaiseTimestampBound{request.min_timestamp_ms()}),
+      placement::EncodeCommand(placement::AllocateIds{skipped})};
+  store::Store::Salvage& salvage = node.store().salvage();
+  for (const StoreId store : salvage.fence().stores()) {
+    std::string remove = placement::EncodeCommand(
+        placement::SetStoreState{.store = store, .state = placement::StoreState::kGone});
+    // Otherwise a later step raises the cluster version first.
+    if (state->cluster_version >= placement::ClusterVersionFor(remove)) {
+      commands.push_back(std::move(remove));
+    }
+  }
+  salvage.TakeOver(store::kPlacementRegion, std::move(commands), std::move(done));
+}
+
+void RemoveFenced(node::Node& node, StepDone done) {
+  const auto join = std::make_shared<Join>(std::move(done));
+  for (const StoreId store : node.store().salvage().fence().stores()) {
+    node.placement().Execute(
+        placement::SetStoreState{.store = store, .state = placement::StoreState::kGone},
+        [join](const Result<std::string>& result) { join->Add(result.status()); });
+  }
+}
+
+void AllocateIds(node::Node& node, std::uint64_t count, RecoveryStepResponse* out, StepDone done) {
+  if (count == 0 || count > kMaxAllocatedIds) {
+    return done(Status(Code::kInvalidArgument, "cannot allocate that number of ids"));
+  }
+  node.placement().NewIds(count,
+                          [out, done = std::move(done)](const Result<std::uint64_t>& id) mutable {
+                            if (id.ok()) out->set_first_id(id.value());
+                            done(id.status());
+                          });
+}
+
+Status ReplaceReplicas(store::Store::Salvage& salvage,
+                       const RecoveryStepRequest::Replacements& request) {
+  for (const RecoveryStepRequest::Replacement& one : request.replicas()) {
+    std::vector<store::Region> successors;
+    for (const std::string& bytes : one.successors()) {
+      RUTILE_ASSIGN_OR_RETURN(store::Region successor, store::DecodeRegion(bytes));
+      successors.push_back(std::move(successor));
+    }
+    RUTILE_RETURN_IF_ERROR(salvage.Replace(
+        RegionId(one.region_id()), PeerId(one.peer_id()),
+        {.conf_version = one.conf_version(), .version = one.version()}, std::move(successors)));
+  }
+  return {};
+}
+
+Status CheckFree(store::Store::Salvage& salvage, const RecoveryStepRequest::Regions& request) {
+  for (const std::string& bytes : request.regions()) {
+    RUTILE_ASSIGN_OR_RETURN(const store::Region region, store::DecodeRegion(bytes));
+    if (salvage.IsFree(RangeOf(region))) continue;
+    return Status(Code::kUnavailable, "a replica here still has keys of a range that seemed lost");
+  }
+  return {};
+}
+
+Status CreateRegions(store::Store::Salvage& salvage, const RecoveryStepRequest::Regions& request) {
+  for (const std::string& bytes : request.regions()) {
+    RUTILE_ASSIGN_OR_RETURN(const store::Region region, store::DecodeRegion(bytes));
+    RUTILE_RETURN_IF_ERROR(salvage.Create(region));
+  }
+  return {};
+}
+
+void RunStep(node::Node& node, const RecoveryStepRequest& request, RecoveryStepResponse* out,
+             StepDone done) {
+  if (request.cluster_id() != node.identity().cluster.value() ||
+      request.store_id() != node.identity().store.value()) {
+    return done(Status(Code::kFailedPrecondition, "the step is meant for another node"));
+  }
+  store::Store::Salvage& salvage = node.store().salvage();
+  if (!request.has_begin() && !salvage.fence().is_recovering()) {
+    return done(Status(Code::kFailedPrecondition, "no recovery has begun on this node"));
+  }
+  switch (request.step_case()) {
+    case RecoveryStepRequest::kBegin: {
+      std::set<StoreId> stores;
+      for (const std::uint64_t id : request.begin().ids()) stores.emplace(id);
+      return salvage.Fence(std::move(stores), /*is_recovering=*/true, std::move(done));
+    }
+    case RecoveryStepRequest::kTakeOverPlacement:
+      return TakeOverPlacement(node, request.take_over_placement(), std::move(done));
+    case RecoveryStepRequest::kRemoveFenced: return RemoveFenced(node, std::move(done));
+    case RecoveryStepRequest::kForceCommit:
+      for (const std::uint64_t id : request.force_commit().ids()) salvage.ForceCommit(RegionId(id));
+      return done({});
+    case RecoveryStepRequest::kAllocateIds:
+      return AllocateIds(node, request.allocate_ids(), out, std::move(done));
+    case RecoveryStepRequest::kReplace: return done(ReplaceReplicas(salvage, request.replace()));
+    case RecoveryStepRequest::kCheckFree: return done(CheckFree(salvage, request.check_free()));
+    case RecoveryStepRequest::kCreate: return done(CreateRegions(salvage, request.create()));
+    case RecoveryStepRequest::kFinish:
+      return salvage.Fence({}, /*is_recovering=*/false, std::move(done));
+    case RecoveryStepRequest::STEP_NOT_SET: break;
+  }
+  done(Status(Code::kInvalidArgument, "this release does not know the step"));
+}
+
+}  // namespace
+
+std::vector<placement::Member> FencedNodes(node::Node& node) {
+  std::vector<placement::Member> nodes;
+  for (const StoreId store : node.store().salvage().fence().stores()) {
+    if (auto member = node.placement().FindNode(store)) nodes.push_back(*std::move(member));
+  }
+  return nodes;
+}
+
+void RegisterRecoveryCalls(node::Node& node, rpc::Methods* methods) {
+  methods->Handle<SurveyRequest, SurveyResponse>(
+      kSurveyMethod, [&node, started = node.store().clock().Now()](
+                         const SurveyRequest& request, SurveyResponse* response, rpc::Done done) {
+        AnswerSurvey(node, node.store().clock().Now() - started, request.detail(), response,
+                     std::move(done));
+      });
+  methods->Handle<RecoveryStepRequest, RecoveryStepResponse>(
+      kStepMethod,
+      [&node](const RecoveryStepRequest& request, RecoveryStepResponse* response, rpc::Done done) {
+        RunStep(node, request, response,
+                [response, done = std::move(done)](const Status& status) mutable {
+                  response->set_error(std::string(status.message()));
+                  done();
+                });
+      });
+}
+
+}  // namespace rutile::recovery
