@@ -36,8 +36,9 @@ rutile_library(sim
           scenario_text.cc scenario_twin.cc scenario_words.cc
           health_judge.cc
           cluster_damage.cc scenario_cluster_damage.cc
+          recovery_operator.cc scenario_cluster_recovery.cc
   DEPS base codec env raft raft_testing wal engine mvcc store kv placement client node rpc_services sim_oracle
-       sim_picture)
+       sim_picture recovery)
 
 rutile_test(sim
   SOURCES bit_rot_test.cc bounds_test.cc linearizability_test.cc balance_test.cc hot_ranges_test.cc join_test.cc membership_test.cc merge_judge_test.cc notice_judge_test.cc run_file_test.cc scenario_test.cc simulation_test.cc
@@ -45,6 +46,10 @@ rutile_test(sim
           control_test.cc
           health_test.cc
   DEPS base codec engine mvcc sim)
+
+rutile_test(majority_loss
+  SOURCES majority_loss_test.cc
+  DEPS base client codec engine recovery sim)
 
 # The files of tests/scenarios.
 rutile_test(scenarios

@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "engine/memory/memory_engine.h"
 #include "node/identity.h"
+#include "recovery/service.h"
 #include "rpc/services/methods.h"
 #include "rpc/services/placement_service.h"
 #include "rpc/services/raw_service.h"
@@ -46,6 +47,7 @@ struct Cluster::Services {
     raw.Register(&methods);
     txn.Register(&methods);
     placement.Register(&methods);
+    recovery::RegisterRecoveryCalls(node, &methods);
   }
   rpc::RawService raw;
   rpc::TxnService txn;

@@ -108,13 +108,19 @@ void Monitor::Start() {
   });
 }
 
+void Monitor::Lose(std::size_t node) {
+  lost_.insert(node);
+  leaders_.clear();
+  states_.clear();
+}
+
 void Monitor::Look() {
   ++looks_;
   for (std::size_t i = 0; i < cluster_.size(); ++i) {
     if (cluster_.is_up(i)) notice_.Hear(*cluster_.node(i)->placement().View(), world_.Now());
   }
   for (std::size_t i = 0; i < cluster_.size(); ++i) {
-    if (!cluster_.is_up(i)) continue;
+    if (!cluster_.is_up(i) || lost_.contains(i)) continue;
     LookAtEngine(i);
     if (cluster_.node(i)->comparison().totals().differences > 0) {
       Problem("SM: node " + std::to_string(i + 1) + " has found replicas to differ");

@@ -33,6 +33,9 @@ class Monitor {
   Monitor(World& world, Cluster& cluster, Duration every, Duration notice = {});
 
   void Start();
+  // The node is lost for good. It is not looked at again, and what was seen so far is forgotten,
+  // because a recovery may continue the groups with another history.
+  void Lose(std::size_t node);
   // Looks once at the engines of all nodes that are up.
   void Look();
   // Looks at what one node holds of one group, if it is up.
@@ -78,6 +81,7 @@ class Monitor {
   std::map<std::pair<RegionId, Term>, PeerId> leaders_;
   std::map<std::pair<RegionId, Index>, Applied> states_;
   std::map<std::pair<RegionId, std::size_t>, LogId> applied_;  // By group and node: the last seen.
+  std::set<std::size_t> lost_;
   std::uint64_t looks_ = 0;
   std::map<std::size_t, std::uint64_t> answered_;  // By node, the newest look that was.
   std::map<std::pair<RegionId, PeerId>, std::pair<std::uint64_t, Index>> committed_;

@@ -18,6 +18,7 @@ ClusterLevel::ClusterLevel() {
   AddClusterVerbs();
   AddRegionVerbs();
   AddNodeVerbs();
+  AddRecoveryVerbs();
   AddScaleVerbs();
   AddClientVerbs();
   AddNetworkVerbs();

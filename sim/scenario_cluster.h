@@ -14,6 +14,7 @@
 #include "sim/cluster.h"
 #include "sim/linearizability.h"
 #include "sim/monitor.h"
+#include "sim/recovery_operator.h"
 #include "sim/scenario_level.h"
 #include "sim/workload.h"
 
@@ -101,6 +102,15 @@ class ClusterLevel final : public ScenarioLevel {
   // Nothing: the next words are no condition about nodes.
   Result<std::optional<ScenarioCondition>> CompileOfNodes(ScenarioWords& words);
 
+  // --- The loss of a majority (scenario_cluster_recovery.cc).
+  void AddRecoveryVerbs();
+  void Lose(const std::set<std::size_t>& lost);
+  // `stop_after`: the command is interrupted after that many steps.
+  Status Recover(const std::set<std::size_t>& named, std::optional<std::uint64_t> stop_after,
+                 bool must_refuse);
+  // Returns nothing if the next words are not a condition about a recovery.
+  Result<std::optional<ScenarioCondition>> CompileOfRecovery(ScenarioWords& words);
+
   // --- Of regions (scenario_cluster_regions.cc).
   // The next step towards what is wanted; nothing: it is there.
   using PlanStep = std::function<std::optional<store::MemberStep>(const store::Region&)>;
@@ -138,6 +148,8 @@ class ClusterLevel final : public ScenarioLevel {
   std::unique_ptr<Cluster> cluster_;
   std::unique_ptr<Monitor> monitor_;
   std::unique_ptr<RegisterWorkload> hot_spot_;
+  std::set<std::size_t> lost_;  // Counted from 0.
+  std::unique_ptr<RecoveryOperator> recovery_;
 };
 
 }  // namespace rutile::sim

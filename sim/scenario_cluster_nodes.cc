@@ -95,7 +95,7 @@ Duration ClusterLevel::Patience() const {
 }
 
 std::set<std::size_t> ClusterLevel::Away() const {
-  std::set<std::size_t> away;
+  std::set<std::size_t> away = lost_;
   for (std::size_t i = 0; i < nodes().size(); ++i) {
     if (!cluster_->has_joined(i) || cluster_->was_removed(i)) away.insert(i);
   }

@@ -327,6 +327,7 @@ std::vector<std::string> ClusterLevel::conditions() const {
       "NODE.role OP \"TEXT\"",
       "leader NODE [of \"KEY\"] | no leader | leader but NODE | up NODE | down NODE",
       "voters \"KEY\" NODE...   (of the region with the key: these and no others)",
+      "announced \"KEY\" lost|salvaged|intact   (by the last recover)",
       "gone NODE   (it was removed from the cluster)",
       "led \"KEY\"   (the region with the key has a leader)",
       "frozen NODE \"KEY\" | open NODE \"KEY\"   (its region with the key stands still for a "
@@ -412,6 +413,8 @@ Result<ScenarioCondition> ClusterLevel::CompileCondition(ScenarioWords& words) {
   };
   RUTILE_ASSIGN_OR_RETURN(std::optional<ScenarioCondition> of_nodes, CompileOfNodes(words));
   if (of_nodes) return *std::move(of_nodes);
+  RUTILE_ASSIGN_OR_RETURN(std::optional<ScenarioCondition> of_recovery, CompileOfRecovery(words));
+  if (of_recovery) return *std::move(of_recovery);
   RUTILE_ASSIGN_OR_RETURN(std::optional<ScenarioCondition> of_regions, CompileOfRegions(words));
   if (of_regions) return *std::move(of_regions);
   for (const bool up : {true, false}) {
