@@ -9,6 +9,7 @@
 #include <map>
 
 #include "proto/etcd.pb.h"
+#include "proto/rutile/node.pb.h"
 
 namespace rutile::access {
 namespace {
@@ -172,6 +173,11 @@ Need NeedOf(std::string_view method, const Message* request) {
   if (request != nullptr && request->GetDescriptor() == etcdserverpb::RangeRequest::descriptor()) {
     const auto& range = static_cast<const etcdserverpb::RangeRequest&>(*request);
     if (range.key() == kSafePointKey && range.range_end().empty()) return kAnyUser;
+  }
+  // Nodes repeat this query for as long as one of them is silent, and it changes nothing.
+  if (request != nullptr && request->GetDescriptor() == JoinRequest::descriptor() &&
+      static_cast<const JoinRequest&>(*request).is_query()) {
+    return {.kind = Kind::kNode, .is_administration = false};
   }
   const auto found = table.find(method);
   return found == table.end() ? Need() : found->second;

@@ -10,6 +10,7 @@
 
 #include "proto/etcd.pb.h"
 #include "proto/kvrpcpb.pb.h"
+#include "proto/rutile/node.pb.h"
 #include "proto/tikvpb.pb.h"
 
 namespace rutile::access {
@@ -80,6 +81,15 @@ TEST(Needs, ARequestWithoutKeysNeedsSomeGrant) {
 TEST(Needs, WhatIsNotListedIsForAdministrators) {
   EXPECT_EQ("the right 'admin' to all keys", Verdict<kvrpcpb::GetRequest>("Novel", R"(key: "ab")"));
   EXPECT_TRUE(NeedOf("/rutile.Node/SetNode", nullptr).is_administration);
+}
+
+TEST(Needs, AMemberQueryIsForNodesAndIsNotAudited) {
+  JoinRequest request;
+  EXPECT_TRUE(NeedOf("/rutile.Node/Join", &request).is_administration);
+  request.set_is_query(true);
+  const Need need = NeedOf("/rutile.Node/Join", &request);
+  EXPECT_EQ(Need::Kind::kNode, need.kind);
+  EXPECT_FALSE(need.is_administration);
 }
 
 TEST(Needs, DuplicateDetectionNeedsTheRightToReadAllKeys) {

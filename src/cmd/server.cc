@@ -410,6 +410,7 @@ void Server::Parts::TakeNodes(const std::vector<placement::Member>& nodes) {
     nodes_ = nodes;
   }
   threads_.background().Post([this, nodes] {
+    if (is_removed_) return;
     const Status saved = node::SaveKnownNodes(files_, {.nodes = nodes});
     if (saved.ok()) return;
     RUTILE_LOG(logger_, kWarn, "the node could not write down which others there are",
@@ -438,7 +439,10 @@ void Server::Parts::StartPeerFinder(const Process& process) {
       .query = NewMemberQuery(identity_, options_),
       .seeds = std::move(seeds),
       .connect = ClientConnect(),
-      .on_removed = [this, on_removed = process.on_removed] { LeaveForGood(on_removed); },
+      .on_removed =
+          [this, on_removed = process.on_removed] {
+            threads_.background().Post([this, on_removed] { LeaveForGood(on_removed); });
+          },
       .executor = threads_.operations(),
       .clock = clock_,
       .logger = logger_});
