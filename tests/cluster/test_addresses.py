@@ -80,7 +80,7 @@ class Move(ClusterTest):
 
 class Loopback(ClusterTest):
     def warnings(self, *flags):
-        return self.assert_ok(run('config', 'check', '--data', self.path('data'), *flags)).stderr
+        return self.assert_ok(run('config', 'check', '--data', self.path('unused'), *flags)).stderr
 
     def test_config_check_warns_where_other_machines_need_to_connect(self):
         mixed = REMOTE.replace('192.0.2.1', 'localhost')

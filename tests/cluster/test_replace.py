@@ -53,6 +53,15 @@ class Replace(ClusterTest):
         self.assert_ok(run('put', 'k', 'v', '--timeout-ms', '60000', at=self.at))
         self.assert_has_rows(self.at)
 
+    def test_a_dead_node_is_replaced_by_one_with_another_name_and_address(self):
+        self.start()
+        self.nodes[2].kill()
+        self.assert_error(run('node', 'remove', 'n3', at=self.at), 1, 'rutile node replace n3')
+        new = self.node('new', '--join', self.nodes[0].address, name='n4').start()
+        self.assert_ok(run('node', 'replace', 'n3', 'n4', at=self.at))
+        self.assert_has_rows(new.await_listening().address)
+        self.assert_exits(self.nodes[2], 'was removed from cluster')
+
     def test_a_node_whose_process_exists_is_not_replaced(self):
         self.start()
         third = self.nodes[2]
