@@ -1,8 +1,10 @@
 #pragma once
 
-#include <cstdint>
+#include <functional>
 #include <string>
 
+#include "base/log.h"
+#include "cmd/server_options.h"
 #include "env/env.h"
 
 namespace rocksdb {
@@ -11,11 +13,19 @@ class Env;
 
 namespace rutile::cmd {
 
-// Gives back what a node that does not run can do without, for one that finds no space to start:
-// table files that a crash has left in `tables`, a path of the process; or, when there are none,
-// the files that lie prepared for the log in `log` and its further streams. Returns how many bytes.
-// `env`: the engine's, as in engine::RocksOptions.
-std::uint64_t MakeRoomToStart(FileSystem& files, const std::string& log, const std::string& tables,
-                              rocksdb::Env* env);
+// What a node needs to wait for disk space before it opens.
+struct SpaceWait {
+  FileSystem& files;  // The data directory.
+  const ServerOptions& options;
+  std::string engine_directory;
+  rocksdb::Env* engine_env;  // As in engine::RocksOptions.
+  Logger& logger;
+  std::function<bool(Duration)> pause;  // As in Server::Process.
+};
+
+// Calls `open` until it no longer fails for lack of space, so that a node that died beside a full
+// disk comes back by itself. Between attempts it removes the files that a stopped node does not
+// need.
+Status OpenWhenThereIsSpace(const SpaceWait& wait, const std::function<Status()>& open);
 
 }  // namespace rutile::cmd

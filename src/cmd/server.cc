@@ -75,24 +75,14 @@ constexpr Duration kFarewell = Seconds(5);
 // For all places that one call of a client names; it may wait for long where they are many.
 constexpr Duration kSplitTime = Seconds(60);
 constexpr Duration kDrainPoll = Milliseconds(20);
-// How often a node that cannot start for want of space tries, and how often it says what it waits
-// for.
-constexpr Duration kSpacePoll = Seconds(1);
+// How often a node that cannot start yet says what it waits for.
 constexpr Duration kReminder = Seconds(60);
 // How often a node looks up its own name while it leads nowhere.
 constexpr Duration kNamePoll = Milliseconds(500);
 // How often settings, certificates and the key file are looked at.
 constexpr Duration kWatchEvery = Seconds(1);
 constexpr Duration kPlacementPoll = Milliseconds(50);
-// With less, an engine is not even asked to open: it writes a new list of its files first.
-constexpr std::uint64_t kSpaceToOpen = std::uint64_t{16} << 20;
 
-Status NoSpaceToOpen(const std::string& directory, std::uint64_t free_bytes) {
-  return Status(Code::kResourceExhausted,
-                "no space to start in " + directory + ": " + std::to_string(free_bytes) +
-                    " bytes free, " + std::to_string(kSpaceToOpen) +
-                    " needed; free some space on this disk or move the data directory");
-}
 // Between nodes something is always said. After a cut, the system's own retries come ever more
 // seldom: a new connection is there sooner.
 rpc::ChannelOptions PeerChannel(rpc::ChannelOptions options) {
@@ -176,10 +166,6 @@ class Server::Parts {
   Status AwaitPlacement(const Process& process);
   Status AwaitOwnName(const Process& process);
   Status OpenNode(const Process& process);
-  Status OpenNodeOnceThereIsSpace(const Process& process);
-  // Of the disk with the data; where that cannot be told, as much as it takes to try.
-  std::uint64_t FreeBytes();
-  void MakeRoom();
   Duration ElectionTimeout() const {
     return options_.replica.tick * options_.replica.election_ticks;
   }
@@ -271,7 +257,13 @@ Status Server::Parts::Start(const Process& process) {
   RUTILE_RETURN_IF_ERROR(AwaitOwnName(process));
   RUTILE_RETURN_IF_ERROR(
       AwaitEarlierPromises(files_, ElectionTimeout(), clock_, logger_, process.pause));
-  RUTILE_RETURN_IF_ERROR(OpenNodeOnceThereIsSpace(process));
+  const SpaceWait space{.files = files_,
+                        .options = options_,
+                        .engine_directory = EngineDirectory(),
+                        .engine_env = encryption_ == nullptr ? nullptr : encryption_->env(),
+                        .logger = logger_,
+                        .pause = process.pause};
+  RUTILE_RETURN_IF_ERROR(OpenWhenThereIsSpace(space, [&] { return OpenNode(process); }));
   RUTILE_RETURN_IF_ERROR(SaveElectionTimeout(files_, ElectionTimeout()));
   hurry_ = false;
   identity_guard_->Start(*node_);
@@ -517,43 +509,6 @@ Status Server::Parts::AwaitOwnName(const Process& process) {
     }
     if (!process.pause(kNamePoll)) return status;
   }
-}
-
-// A node that died beside a full disk comes back by itself, as one that kept running does.
-Status Server::Parts::OpenNodeOnceThereIsSpace(const Process& process) {
-  int unexplained = 0;  // Failures in a row after which there was enough.
-  for (Duration waited{0};; waited += kSpacePoll) {
-    const std::uint64_t free = FreeBytes();
-    Status status = free < kSpaceToOpen ? NoSpaceToOpen(options_.data, free) : OpenNode(process);
-    if (status.code() != Code::kResourceExhausted || !process.pause) return status;
-    // Looked at again: others fill the disk, too, and it may have been enough at first. Limits of
-    // other kinds do not go away by waiting; but once it may be that the space has just come back.
-    const bool is_enough =
-        FreeBytes() >= options_.replica.disk_reserve_bytes + options_.log.segment_bytes;
-    if (!is_enough) MakeRoom();
-    unexplained = is_enough ? unexplained + 1 : 0;
-    if (unexplained > 1) return status;
-    if (waited % kReminder == Duration(0)) {
-      RUTILE_LOG(logger_, kWarn, "the disk is full, the node starts when there is space",
-                 {"directory", options_.data}, {"free_bytes", std::to_string(FreeBytes())},
-                 {"error", status.ToString()});
-    }
-    if (!process.pause(kSpacePoll)) return status;
-  }
-}
-
-void Server::Parts::MakeRoom() {
-  const std::uint64_t freed =
-      MakeRoomToStart(files_, options_.log.directory, EngineDirectory(),
-                      encryption_ == nullptr ? nullptr : encryption_->env());
-  if (freed == 0) return;
-  RUTILE_LOG(logger_, kInfo, "the disk is full, files that are not needed were removed",
-             {"bytes", std::to_string(freed)});
-}
-
-std::uint64_t Server::Parts::FreeBytes() {
-  const Result<std::uint64_t> free = files_.FreeBytes();
-  return free.ok() ? free.value() : kSpaceToOpen;
 }
 
 Status Server::Parts::OpenNode(const Process& process) {
