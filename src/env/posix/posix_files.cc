@@ -35,7 +35,7 @@ Code CodeOf(int error) {
 
 const char* Advice(int error) {
   switch (error) {
-    case ENOSPC: return "; free space on this disk or move the data directory to a larger one";
+    case ENOSPC: return "; free space on this disk or move the directory to a larger one";
     case EDQUOT: return "; raise the quota of this user or directory, or delete what counts to it";
     case EMFILE: return "; raise the limit of open files (ulimit -n)";
     case ENFILE: return "; raise the system's limit of open files (sysctl fs.file-max)";
