@@ -1,4 +1,4 @@
-# Three nodes, and more by `kubectl scale`: docs/operations/kubernetes.md.
+# Three nodes and a daily backup. See docs/operations/kubernetes.md.
 apiVersion: v1
 kind: Service
 metadata:
@@ -37,7 +37,8 @@ spec:
   replicas: 3
   serviceName: rutile
   podManagementPolicy: Parallel  # No node serves before a majority runs.
-  minReadySeconds: 20  # A node that is back catches up before the next one stops.
+  minReadySeconds: 20  # Leaders return to a restarted node before the next one stops.
+  persistentVolumeClaimRetentionPolicy: {whenDeleted: Retain, whenScaled: Retain}
   selector:
     matchLabels: {app.kubernetes.io/name: rutile}
   template:
@@ -47,13 +48,24 @@ spec:
       terminationGracePeriodSeconds: 60  # Leaders are handed over, calls end, the engine is flushed.
       enableServiceLinks: false
       automountServiceAccountToken: false
-      securityContext: {runAsNonRoot: true, runAsUser: 10001, fsGroup: 10001, fsGroupChangePolicy: OnRootMismatch}
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 10001
+        fsGroup: 10001
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: {type: RuntimeDefault}
       affinity:
         podAntiAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:
             - topologyKey: kubernetes.io/hostname
               labelSelector:
                 matchLabels: {app.kubernetes.io/name: rutile}
+      topologySpreadConstraints:
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway  # Not every cluster has zones.
+          labelSelector:
+            matchLabels: {app.kubernetes.io/name: rutile}
       containers:
         - name: rutile
           image: rutile
@@ -62,14 +74,16 @@ spec:
             - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: POD_IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}}
             - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
+            # Kubernetes 1.35 and later copy this label from the machine. Without it, the value is empty.
+            - {name: ZONE, valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}}
             - {name: PEER_DOMAIN, value: "rutile.$(NAMESPACE).svc"}
             - {name: JOIN_ADDRESS, value: "rutile-client.$(NAMESPACE).svc:20160"}
-            - {name: RUTILE_ENDPOINTS, value: "rutile-client.$(NAMESPACE).svc:20160"}  # For kubectl exec.
+            - {name: RUTILE_ENDPOINTS, value: "$(POD_NAME).$(PEER_DOMAIN):20160"}  # For kubectl exec, ready or not.
           ports:
             - {name: grpc, containerPort: 20160}
             - {name: status, containerPort: 20180}
           # No liveness probe: a node that replays its log, or waits for space, must not be killed for it.
-          readinessProbe:
+          readinessProbe:  # A pod is ready once its replicas have caught up. The disruption budget relies on that.
             httpGet: {path: /readyz, port: status}
             periodSeconds: 2
           resources:
@@ -88,3 +102,63 @@ spec:
         accessModes: [ReadWriteOnce]
         resources:
           requests: {storage: 100Gi}
+---
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata:
+  name: rutile-backups
+spec:
+  accessModes: [ReadWriteOnce]
+  resources:
+    requests: {storage: 200Gi}
+---
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: rutile-backup
+data:
+  BACKUP_LOCATION: /var/backups/rutile/cluster
+  BACKUP_KEEP: "14"
+  RUTILE_ENDPOINTS: rutile-client:20160
+---
+apiVersion: batch/v1
+kind: CronJob
+metadata:
+  name: rutile-backup
+spec:
+  schedule: "0 2 * * *"
+  concurrencyPolicy: Forbid
+  jobTemplate:
+    spec:
+      backoffLimit: 3
+      template:
+        metadata:
+          labels: {app.kubernetes.io/name: rutile-backup}
+        spec:
+          restartPolicy: Never
+          enableServiceLinks: false
+          automountServiceAccountToken: false
+          securityContext:
+            runAsNonRoot: true
+            runAsUser: 10001
+            fsGroup: 10001
+            fsGroupChangePolicy: OnRootMismatch
+            seccompProfile: {type: RuntimeDefault}
+          containers:
+            - name: backup
+              image: rutile
+              command: [scheduled-backup]
+              envFrom:
+                - configMapRef: {name: rutile-backup}
+                - secretRef: {name: rutile-backup, optional: true}  # Its values take precedence.
+              resources:
+                requests: {cpu: "1", memory: 1Gi}
+              securityContext:
+                readOnlyRootFilesystem: true
+                allowPrivilegeEscalation: false
+                capabilities: {drop: [ALL]}
+              volumeMounts:
+                - {name: backups, mountPath: /var/backups/rutile}
+          volumes:
+            - name: backups
+              persistentVolumeClaim: {claimName: rutile-backups}

@@ -1,14 +1,15 @@
-"""A cluster goes from the first released program to this one and back, node by node, while it serves."""
+"""A cluster goes from a released program to this one and back, node by node, while it serves."""
 import lzma
 import os
 import pathlib
+import shutil
 import threading
 import unittest
 
 from features import without
 from harness import ClusterTest, endpoints, run, wait_until
 
-RELEASED = pathlib.Path(__file__).resolve().parents[3] / 'shared/compat/dc8d473/rutile.xz'
+COMPAT = pathlib.Path(__file__).resolve().parents[3] / 'shared/compat'
 BATCH = 20
 
 
@@ -39,16 +40,19 @@ class Writer(threading.Thread):
         self.join()
 
 
-@unittest.skipUnless(RELEASED.exists(), '../shared/compat is missing')
-@without('encryption', 'access', 'tiny-regions')  # The first release lacks these.
+@unittest.skipUnless(COMPAT.exists(), '../shared/compat is missing')
 class Upgrade(ClusterTest):
-    def setUp(self):
-        super().setUp()
+    def start_release(self, commit):
         self.released = self.path('released')
-        pathlib.Path(self.released).write_bytes(lzma.decompress(RELEASED.read_bytes()))
+        pathlib.Path(self.released).write_bytes(lzma.decompress((COMPAT / commit / 'rutile.xz').read_bytes()))
         os.chmod(self.released, 0o755)
         self.nodes = self.cluster()
         self.flags = self.nodes[0].flags
+        for node in self.nodes:
+            node.program = self.released
+            node.start()
+        for node in self.nodes:
+            node.await_listening()
 
     def replace(self, program, *flags):
         """Each node by itself goes on with another program."""
@@ -64,13 +68,10 @@ class Upgrade(ClusterTest):
         return bool(status and status['replicas']) and all(
             replica['leader'] and replica['applied'] + 50 > replica['committed'] > 0 for replica in status['replicas'])
 
+    @without('encryption', 'access', 'tiny-regions')  # The first release lacks these.
     def test_there_and_back_under_load(self):
-        for node in self.nodes:
-            node.program = self.released
-            node.start()
+        self.start_release('dc8d473')
         at = endpoints(self.nodes)
-        for node in self.nodes:
-            node.await_listening()
         writer = Writer(at)
         writer.start()
         self.addCleanup(writer.end)
@@ -88,3 +89,21 @@ class Upgrade(ClusterTest):
         self.assertGreater(writer.batches, 0)
         written = ''.join(Writer.rows(batch) for batch in range(writer.batches))
         self.assert_ok(run('scan', 'row', 'rox', '--limit', str(len(written)), at=at), written)
+
+    def test_a_cluster_of_version_5_keeps_its_id_and_then_survives_a_wiped_node(self):
+        self.start_release('e98c618')
+        at = endpoints(self.nodes)
+        self.assert_ok(run('put', 'k', 'v', at=at))
+        cluster = self.nodes[0].status()['cluster_id']
+        self.replace(None, '--cluster-version', '5')
+        self.replace(self.released)
+        self.replace(None)
+        wait_until('a healthy cluster', lambda: run('status', at=at).returncode == 0)
+
+        wiped = self.nodes[0]
+        wiped.kill()
+        shutil.rmtree(wiped.directory)
+        wiped.start().await_listening()
+        wait_until('a healthy cluster', lambda: run('status', at=at).returncode == 0)
+        self.assertEqual(wiped.status()['cluster_id'], cluster)
+        self.assert_ok(run('get', 'k', at=at), 'v\n')
