@@ -1,11 +1,15 @@
 """An empty node replaces the store that had its name or address, and never one that is running or needed."""
 import json
+import lzma
 import os
+import pathlib
 import shutil
 import signal
+import unittest
 
 from harness import PATIENCE_SECONDS, ClusterTest, endpoints, run, wait_until
 
+PREVIOUS_RELEASE = pathlib.Path(__file__).resolve().parents[3] / 'shared/compat/e98c618/rutile.xz'
 ROWS = ''.join(f'row{i:03}\t{i}\n' for i in range(100))
 
 
@@ -61,6 +65,27 @@ class Replace(ClusterTest):
         self.assert_ok(run('node', 'replace', 'n3', 'n4', at=self.at))
         self.assert_has_rows(new.await_listening().address)
         self.assert_exits(self.nodes[2], 'was removed from cluster')
+
+    @unittest.skipUnless(PREVIOUS_RELEASE.exists(), '../shared/compat is missing')
+    def test_a_disk_is_replaced_during_a_rolling_upgrade(self):
+        previous = pathlib.Path(self.path('previous'))
+        previous.write_bytes(lzma.decompress(PREVIOUS_RELEASE.read_bytes()))
+        previous.chmod(0o755)
+        first, _, third = self.nodes = self.cluster()
+        for node in self.nodes:
+            node.program = str(previous)
+            node.start()
+        self.at = endpoints([node.await_listening() for node in self.nodes])
+        self.assert_ok(run('batch-put', '-', '--timeout-ms', '60000', at=self.at, stdin=ROWS))
+        wait_until('the cluster version', lambda: (first.status() or {}).get('cluster_version') == 5)
+        first.stop()
+        first.program = None
+        # Its queries at the start must not change what the old nodes know about it.
+        first.start().await_listening()
+        third.kill()
+        self.successor(third, 'n3').start().await_listening()
+        wait_until('the new store to vote', lambda: self.stores()['n3']['is_placement_member'])
+        self.assert_has_rows(self.at)
 
     def test_a_node_whose_process_exists_is_not_replaced(self):
         self.start()
