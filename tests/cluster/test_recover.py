@@ -67,26 +67,26 @@ class Recover(ClusterTest):
     def test_a_stale_replica_serves_and_a_lost_range_is_restored_from_a_backup(self):
         nodes = self.serving_cluster('--replicas', '3', names=('n1', 'n2', 'n3', 'n4', 'n5'))
         n1, n2, n3, n4, n5 = nodes
-        at = endpoints([n5, n4])
+        at = n5.address
         self.assert_ok(run('batch-put', '-', at=at, stdin='a\t1\nx\t2\n'))
         self.assert_ok(run('backup', 'create', self.path('backups'), at=at))
         self.region('split', 2, '--at', 'm', at=at)
         wait_until('n3 to split', lambda: len(regions_of(n3)) == 2)
         low, high = regions_of(n3)
         # n3 keeps only the upper region, and misses its next split.
-        self.region('remove-peer', low['region'], low['peer'], at=at)
+        self.region('move-peer', low['region'], low['peer'], n4.status()['store_id'], at=at)
         wait_until('n3 to lose the lower region', lambda: len(regions_of(n3)) == 1)
         n3.stop()
         self.region('split', high['region'], '--at', 'w', at=at)
         self.assert_ok(run('get', 'x', at=at))
-        n1.kill()
-        n2.kill()
+        for node in (n1, n2, n4):
+            node.kill()
         n3.start().await_listening()
 
-        dry = self.assert_ok(run('recover', 'n1', 'n2', at=at)).stdout
+        dry = self.assert_ok(run('recover', 'n1', 'n2', 'n4', at=at)).stdout
         self.assertRegex(dry, rf'region {low["region"]} \(first .*: no replica is left')
         self.assertRegex(dry, rf'region {high["region"]} .*: goes on with n3.*has missed a split')
-        self.assert_ok(run('recover', 'n1', 'n2', '--yes', at=at))
+        self.assert_ok(run('recover', 'n1', 'n2', 'n4', '--yes', at=at))
         self.assert_ok(run('scan', 'a', 'z', at=at), 'x\t2\n')
 
         self.assert_ok(run('put', 'x', 'newer', at=at))
