@@ -290,7 +290,8 @@ Status RemovedNodeError(const node::Identity& identity) {
                 "the data directory is that of node " + identity.name + " (store " +
                     ToString(identity.store) + "), which was removed from cluster " +
                     ToString(identity.cluster) +
-                    "; to join again, give an empty --data or delete this one");
+                    "; a node that was removed from the cluster cannot use its data: to join "
+                    "again, give an empty --data or delete this one");
 }
 
 }  // namespace rutile::cmd
