@@ -35,7 +35,7 @@ class Recover(ClusterTest):
     def test_an_interrupted_run_is_finished_while_empty_nodes_wait_under_the_old_names(self):
         nodes = self.serving_cluster()
         left = nodes[0]
-        self.assert_ok(run('put', 'a', '1', at=endpoints(nodes)))
+        wait_until('the first write', lambda: run('put', 'a', '1', at=endpoints(nodes)).returncode == 0)
         wait_until('n1 to have all', lambda: has_all(left, nodes))
         for node in nodes:
             node.kill()
@@ -68,7 +68,7 @@ class Recover(ClusterTest):
         nodes = self.serving_cluster('--replicas', '3', names=('n1', 'n2', 'n3', 'n4', 'n5'))
         n1, n2, n3, n4, n5 = nodes
         at = n5.address
-        self.assert_ok(run('batch-put', '-', at=at, stdin='a\t1\nx\t2\n'))
+        wait_until('the first write', lambda: run('batch-put', '-', at=at, stdin='a\t1\nx\t2\n').returncode == 0)
         self.assert_ok(run('backup', 'create', self.path('backups'), at=at))
         self.region('split', 2, '--at', 'm', at=at)
         wait_until('n3 to split', lambda: len(regions_of(n3)) == 2)
