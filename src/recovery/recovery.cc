@@ -113,6 +113,11 @@ class Run {
 
   void Announce() {
     options_.on_plan(plan_);
+    for (const StoreId store : survivors_.roster().lost()) {
+      const std::string name = survivors_.roster().NameOf(store);
+      if (!IsPredecessor(name, options_.lost_nodes)) continue;
+      environment_.Print("node " + name + " is an earlier disk of a lost node, and is lost too");
+    }
     const std::vector<std::string> lines = DescribePlan(plan_, survivors_.roster());
     for (const std::string& line : lines) environment_.Print(line);
     NoteLost();

@@ -4,6 +4,11 @@
 
 namespace rutile::recovery {
 
+bool IsPredecessor(const std::string& node, const std::vector<std::string>& names) {
+  return std::ranges::any_of(
+      names, [&](const std::string& name) { return node.starts_with(name + ".replaced-"); });
+}
+
 std::string JoinNames(const std::vector<std::string>& names) {
   std::string all;
   for (const std::string& name : names) all += (all.empty() ? "" : ", ") + name;
@@ -55,7 +60,7 @@ Status Roster::Resolve(const std::vector<std::string>& names,
     const bool is_named = std::ranges::find(names, node.name) != names.end();
     if (std::ranges::find(answers, node.store, &NodeSurvey::store) != answers.end()) {
       if (is_named) alive.push_back(node.name);
-    } else if (is_named) {
+    } else if (is_named || IsPredecessor(node.name, names)) {
       named.insert(node.store);
     } else {
       silent.push_back(node.name);

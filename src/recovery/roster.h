@@ -40,6 +40,10 @@ class Roster {
   std::set<StoreId> removed_;
 };
 
+// Whether `node` is "NAME.replaced-ID" for one of `names`: a store whose disk was replaced, and
+// whose replicas have not all been moved yet.
+bool IsPredecessor(const std::string& node, const std::vector<std::string>& names);
+
 std::string JoinNames(const std::vector<std::string>& names);
 
 }  // namespace rutile::recovery

@@ -34,6 +34,13 @@ TEST_F(RosterTest, ExactlyTheSilentNodesMustBeNamed) {
   EXPECT_THAT(roster_.lost(), ElementsAre(StoreId(2), StoreId(3)));
 }
 
+TEST_F(RosterTest, ANameCoversTheSilentStoresThatItHasReplaced) {
+  answers_[0].nodes[2].name = "c.replaced-3";
+  answers_[0].nodes.push_back(Record(1000, "c"));
+  ASSERT_TRUE(Resolve({"b", "c"}).ok());
+  EXPECT_THAT(roster_.lost(), ElementsAre(StoreId(2), StoreId(3), StoreId(1000)));
+}
+
 TEST_F(RosterTest, ANodeThatASurvivorHearsIsAlive) {
   answers_[0].nodes[2].silent_for = Seconds(1);
   const Status status = Resolve({"b", "c"});
