@@ -15,12 +15,9 @@ add_executable(rutile
   access_command.cc backup_command.cc backup_text.cc certificate_watch.cc config_command.cc data_encryption.cc
   debug_bundle.cc diagnosis.cc node_settings.cc profiles.cc secrets.cc serve_flags.cc settings.cc tidb.cc
   setting_range.cc stale_access_control.cc election_timeout_file.cc node_names.cc
-  server_threads.cc
-
-  cluster_health.cc
-  changed_list.cc joining.cc loopback_check.cc own_address.cc peer_finder.cc
+  server_threads.cc cluster_health.cc changed_list.cc joining.cc loopback_check.cc own_address.cc peer_finder.cc
   archive_loop.cc client_files.cc
-  directory_check.cc founding.cc identify_client.cc identity_guard.cc)
+  directory_check.cc founding.cc identify_client.cc identity_guard.cc deleted_files.cc)
 target_link_libraries(rutile PRIVATE
   rutile_backup rutile_cop rutile_load rutile_sim rutile_recovery rutile_rpc rutile_node rutile_client rutile_client_grpc rutile_options rutile_warnings
   CLI11::CLI11 nlohmann_json::nlohmann_json ${LIBEDIT} ${PROFILER})

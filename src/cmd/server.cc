@@ -15,6 +15,7 @@
 #include "cmd/certificate_watch.h"
 #include "cmd/changed_list.h"
 #include "cmd/data_encryption.h"
+#include "cmd/deleted_files.h"
 #include "cmd/diagnosis.h"
 #include "cmd/election_timeout_file.h"
 #include "cmd/identity_guard.h"
@@ -194,6 +195,7 @@ class Server::Parts {
   rpc::UnsupportedCalls unsupported_{logger_};
   engine::BlockCache block_cache_{options_.block_cache_bytes};
   std::unique_ptr<NodeSettings> settings_;
+  std::optional<DeletedFileWatch> deleted_files_;
   node::ClusterSpec cluster_;
   node::Identity identity_;
   mutable Mutex nodes_mutex_;
@@ -271,6 +273,7 @@ Status Server::Parts::Start(const Process& process) {
   RUTILE_RETURN_IF_ERROR(Listen(process));
   ReportLoopback();
   WatchEncryption();
+  deleted_files_.emplace(options_.data, options_.log.directory, options_.log_streams, name());
   StartPeerFinder(process);
   RUTILE_RETURN_IF_ERROR(AwaitPlacement(process));
   threads_.operations().Post([this] {
@@ -327,6 +330,7 @@ void Server::Parts::Watch() {
   settings_->Take(*node_->placement().View()->settings);
   if (certificates_ != nullptr) certificates_->Look(options_.advertise);
   WatchEncryption();
+  deleted_files_->Check(clock_.Now(), node_->problems(), logger_);
   if (const std::optional<std::string> exception = TakeLastCaughtException()) {
     RUTILE_LOG(logger_, kError, "a call failed with an exception", {"error", *exception},
                {"total", std::to_string(CaughtExceptionCount())});

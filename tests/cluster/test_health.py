@@ -58,6 +58,19 @@ class Health(ClusterTest):
         self.assert_ok(run('node', 'replicas', '3', at=node.address))
         self.assertEqual(exit_codes(node.address), {4})
 
+    def test_files_that_are_deleted_under_a_running_node_are_reported(self):
+        patterns = ('wal/*.log', 'kv/MANIFEST-*', 'IDENTITY', 'no such file')
+        nodes = self.start([self.node(f'data{i}') for i in range(len(patterns))])
+        for node, pattern in zip(nodes, patterns):
+            wait_until('the node to be ready', lambda: is_ready(node))
+            for path in pathlib.Path(node.directory).glob(pattern):
+                path.unlink()
+        for node in nodes[:-1]:
+            wait_until('the deleted file to be noticed', lambda: kinds(node.address) == {'files_deleted'})
+            self.assertEqual(exit_codes(node.address), {4})
+            wait_until('the node not to be ready', lambda: not is_ready(node))
+        self.await_healthy(nodes[-1].address)
+
     def test_too_few_replicas_and_dead_nodes(self):
         nodes = self.start(self.cluster())
         at = endpoints(nodes)
