@@ -44,6 +44,10 @@ Result<std::uint64_t> ChooseTimestamp(const std::string& location, const Catalog
     }
     return reach;
   }
+  if (*options.at == RestorePoint::Before(options.at->latest) && options.at->latest > reach &&
+      has_gap) {
+    return Status(Code::kOutOfRange, gap + closest);
+  }
   if (options.at->earliest <= reach) return std::min(options.at->latest, reach);
   return Status(Code::kOutOfRange, location + " has nothing between " + TimeOf(reach) + " and " +
                                        TimeOf(options.at->latest) + closest);

@@ -13,6 +13,8 @@ namespace rutile::backup {
 // The state to restore: the newest one that the location has from `earliest` to `latest`.
 struct RestorePoint {
   static RestorePoint At(std::uint64_t timestamp) { return {timestamp, timestamp}; }
+  // Stands for the newest state that is not later than `timestamp`.
+  static RestorePoint Before(std::uint64_t timestamp) { return {0, timestamp}; }
   // Stands for the end of the log backup, or for the newest backup if that is later.
   static RestorePoint End() { return At(UINT64_MAX); }
 

@@ -34,6 +34,7 @@ struct BackupFlags {
   backup::CreateOptions create = {};
   backup::RestoreOptions restore = {};
   std::string at = {};
+  std::string before = {};
   std::string format = "text";
   std::optional<std::uint64_t> id = {};
   backup::PruneOptions prune = {};
@@ -155,6 +156,9 @@ Status RestoreBackup(BackupJob& job) {
   backup::Choice& choice = options.choice;
   if (!job.flags.at.empty()) {
     RUTILE_ASSIGN_OR_RETURN(options.at, ParseMoment(job.flags.at));
+  } else if (!job.flags.before.empty()) {
+    RUTILE_ASSIGN_OR_RETURN(const backup::RestorePoint limit, ParseMoment(job.flags.before));
+    options.at = backup::RestorePoint::Before(limit.latest);
   }
   RUTILE_ASSIGN_OR_RETURN(const TextFormat format, ParseTextFormat(job.flags.format));
   std::vector<std::string*> keys = {&choice.prefix, &choice.range.lower, &choice.range.upper};
@@ -281,6 +285,11 @@ void AddRestoreOptions(CLI::App& command, BackupFlags& flags) {
   command.add_option("--at", flags.at,
                      "The id of a backup; with an archive any time (2026-01-31T12:00:00Z), any "
                      "timestamp, or `latest` (default: the newest backup)");
+  command
+      .add_option("--before", flags.before,
+                  "Restore the newest state up to this time or timestamp, from the log backup if "
+                  "there is one")
+      ->excludes("--at");
   command.add_option("--into-keyspace", choice.into_keyspace, "Instead of one of the same name");
   command.add_option("--prefix", choice.prefix, "Only keys that begin with it");
   command.add_option("--start", choice.range.lower, "Only keys from this one on");

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "client/placement_calls.h"
+#include "client/txn_error.h"
 #include "recovery/range_map.h"
 #include "recovery/report.h"
 #include "recovery/steps.h"
@@ -50,6 +51,7 @@ class Run {
   Status Execute() {
     RUTILE_RETURN_IF_ERROR(survivors_.Find(options_));
     RUTILE_RETURN_IF_ERROR(Repeat(&Run::Settle, "nothing was changed"));
+    for (const NodeSurvey& survey : surveys_) began_ms_ = std::max(began_ms_, survey.clock_ms);
     Announce();
     if (!options_.is_confirmed) return {};
     RUTILE_RETURN_IF_ERROR(Repeat(&Run::Advance, "run the same command again to continue"));
@@ -146,9 +148,14 @@ class Run {
     const std::vector<std::string> commands = RestoreCommands(lost, keyspaces_);
     if (commands.empty()) return;
     environment_.Print(
-        "\nAfter the recovery, fill the lost ranges from a backup. Skip the kinds of keys that you "
-        "do not use:");
-    for (const std::string& command : commands) environment_.Print("  " + command);
+        "\nStop scheduled backups and pruning now. After the recovery, fill the lost ranges from a "
+        "backup. Skip the kinds of keys that you do not use:");
+    // Later backups have the ranges empty.
+    const std::string before =
+        " --before " + std::to_string(began_ms_ << client::kTimestampCountBits);
+    for (const std::string& command : commands) {
+      environment_.Print(std::string("  ").append(command).append(before));
+    }
   }
 
   // Takes the next step that the cluster's state calls for.
@@ -228,6 +235,7 @@ class Run {
   Instant progress_at_;
   std::optional<Instant> took_over_at_;
   std::map<std::uint32_t, std::string> keyspaces_;
+  std::uint64_t began_ms_ = 0;  // The cluster's time before anything was changed.
   RangeMap<RegionId> lost_;
   bool has_new_losses_ = false;  // No restore command was printed for some of `lost_`.
   RangeMap<bool> served_;

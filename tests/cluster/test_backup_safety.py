@@ -1,4 +1,5 @@
 """A backup that reports success can be restored, and a restore never silently returns less."""
+import datetime
 import os
 import pathlib
 import re
@@ -69,6 +70,7 @@ class Damage(SafetyTest):
             self.assert_error(self.backup('verify'), 70, 'gap', 'missing')
             self.assertIn('gap', self.assert_ok(self.backup('list')).stderr)
             self.assert_error(self.backup('restore', '--at', 'latest', '--to-prefix', 'x', at=at), 1, 'gap', '--at')
+            self.assert_error(self.backup('restore', '--before', '2200-01-01T00:00:00Z', at=at), 1, 'gap')
             for path in lost:
                 os.rename(self.path(path.name), path)
         self.assert_ok(self.backup('verify'))
@@ -93,6 +95,21 @@ class Matching(SafetyTest):
         self.assert_error(run('backup', 'archive', self.path('link'), '--end', at=at), 1, 'another location')
         self.assert_ok(self.backup('archive', '--end', at=at))
         self.assert_error(self.backup('archive', '--end', at=at), 1, 'already ended')
+
+    def test_before_restores_the_newest_state_up_to_a_time(self):
+        at = self.serving().address
+        self.commit(at, 'put k backed-up\n')
+        self.assert_ok(self.backup('create', at=at))
+        self.commit(at, 'put k archived\n')
+        self.assert_ok(self.backup('archive', '--once', at=at))
+        now = datetime.datetime.now(datetime.timezone.utc).isoformat(timespec='milliseconds')
+        self.assert_ok(self.backup('restore', '--before', now, '--to-prefix', 'x', at=at))
+        self.commit(at, 'put k later\n')
+        self.assert_ok(self.backup('archive', '--once', at=at))
+        self.assert_ok(self.backup('create', at=at))
+        self.assert_ok(self.backup('restore', '--before', now, '--prefix', 'k', '--to-prefix', 'y', at=at))
+        self.assertEqual(self.txn_keys(at), 'k\tlater\nxk\tarchived\ny\tarchived\n')
+        self.assert_error(self.backup('restore', '--before', '2000-01-01T00:00:00Z', at=at), 1, 'oldest backup')
 
     def test_every_time_that_list_prints_can_be_restored(self):
         at = self.serving().address

@@ -90,6 +90,7 @@ class Recover(ClusterTest):
         self.assert_ok(run('scan', 'a', 'z', at=at), 'x\t2\n')
 
         self.assert_ok(run('put', 'x', 'newer', at=at))
+        self.assert_ok(run('backup', 'create', self.path('backups'), at=at))  # This one lacks the lost range.
         restore, = [line.split()[1:] for line in dry.splitlines() if '--keys raw' in line]
         restore[restore.index('LOCATION')] = self.path('backups')
         self.assert_ok(run(*restore, at=at))
