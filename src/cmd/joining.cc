@@ -164,6 +164,20 @@ Result<OwnCluster> Joining::GoOn(const node::Identity& identity) {
 }
 
 Result<JoinResponse> Joining::Ask(const node::Identity& identity) {
+  Result<JoinResponse> answer = AskUntilAnswered(identity);
+  waiting_.reset();
+  return answer;
+}
+
+void Joining::ExplainWait(const Status& why) {
+  std::string reason = "the node has not joined yet: " + std::string(why.message());
+  if (waiting_ != nullptr) return waiting_->SetReason(std::move(reason));
+  // If a port is taken, the node says so when it needs that port.
+  auto server = finder_.listen({}, std::move(reason));
+  if (server.ok()) waiting_ = std::move(server).value();
+}
+
+Result<JoinResponse> Joining::AskUntilAnswered(const node::Identity& identity) {
   int hang_ups = 0;  // In a row.
   std::string last_reason;
   for (Duration waited{0};; waited += kJoinRetryInterval) {
@@ -193,6 +207,7 @@ Result<JoinResponse> Joining::Ask(const node::Identity& identity) {
       RUTILE_LOG(finder_.logger, kWarn, "the cluster cannot be joined yet, the node tries again",
                  {"join", options_.join}, {"error", why.ToString()});
     }
+    ExplainWait(why);
     if (!finder_.pause(kJoinRetryInterval)) return why;
   }
 }
@@ -225,6 +240,7 @@ Status Joining::CheckIsGone(const KnownNode& store, std::uint64_t cluster) const
     if (!is_it || answer.value().cluster_id() != cluster) return {};
     return Status(Code::kAlreadyExists, "That node is running, so it is not replaced");
   }
+  if (waiting_ != nullptr && store.address() == options_.advertise) return {};
   // The kernel accepts connections for a process that is suspended.
   const bool has_timed_out = finder_.clock.Now() - begin >= kProbeTimeout / 2;
   if (!has_timed_out || !rpc::AcceptsConnections(store.address(), kProbeTimeout)) return {};

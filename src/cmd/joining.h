@@ -1,11 +1,13 @@
 #pragma once
 
+#include <memory>
 #include <string>
 #include <vector>
 
 #include "base/status.h"
 #include "cmd/own_cluster.h"
 #include "proto/rutile/node.pb.h"
+#include "rpc/waiting_server.h"
 
 namespace rutile::cmd {
 
@@ -27,6 +29,8 @@ class Joining {
  private:
   // Repeats the request until the cluster accepts or refuses it.
   Result<JoinResponse> Ask(const node::Identity& identity);
+  Result<JoinResponse> AskUntilAnswered(const node::Identity& identity);
+  void ExplainWait(const Status& why);
   // Sends the request once, and again as a replacement if it collides with stores that are gone.
   Result<JoinResponse> AskOnce(const node::Identity& identity);
   // Returns an error if the process of `store` still exists.
@@ -36,6 +40,8 @@ class Joining {
 
   const ClusterFinder& finder_;
   ServerOptions& options_;
+  // Tells callers what the node waits for. It exists only while Ask() retries.
+  std::unique_ptr<rpc::WaitingServer> waiting_;
 };
 
 // Returns a request that changes nothing. The node that answers it says who it is, where the other

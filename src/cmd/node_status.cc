@@ -24,6 +24,16 @@ void MarkIfForeign(std::uint64_t cluster, MemberAnswer* answer) {
                                             "), not to cluster " + std::to_string(cluster));
 }
 
+// A store that is being replaced shares its address with its successor.
+void MarkIfSuccessor(MemberAnswer* answer) {
+  if (!answer->status.ok()) return;
+  const auto found =
+      ParseJson<nlohmann::json>(answer->status.value()).value("store_id", answer->store);
+  if (found == answer->store) return;
+  answer->status =
+      Status(Code::kUnavailable, "store " + std::to_string(found) + " has its address now");
+}
+
 void AddForeignEndpoints(std::uint64_t cluster, const std::vector<std::string>& endpoints,
                          const std::vector<Result<std::string>>& statuses,
                          std::vector<MemberAnswer>* answers) {
@@ -88,6 +98,7 @@ Result<std::vector<MemberAnswer>> AskMembers(ClientSession& session, const Clien
                          .store = members[i]["store_id"],
                          .status = std::move(statuses[i])});
       MarkIfForeign(status["cluster_id"], &answers.back());
+      MarkIfSuccessor(&answers.back());
     }
     if (flags.allows_mixed_clusters) {
       AddForeignEndpoints(status["cluster_id"], endpoints, brief, &answers);

@@ -140,7 +140,7 @@ int AcceptCopy(const ServerOptions& server) {
   const Result<node::Identity> identity = AcceptStaleCopy(server);
   if (!identity.ok()) return Fail(identity.status());
   return Say(server.data + " now counts as the latest directory of node " + identity.value().name +
-             ", although it may lack acknowledged writes; the node can be started");
+             ", although it may lack acknowledged writes");
 }
 
 void PrintListening(const std::string& name, const std::string& address,

@@ -137,10 +137,16 @@ Result<Identity> EstablishIdentity(FileSystem& files, const ClusterSpec& spec,
   }
   const Identity& identity = found.value();
   if (identity.name != name || identity.store != wanted.store) {
-    return Status(Code::kFailedPrecondition,
-                  "the data directory belongs to node " + identity.name + " (store " +
-                      ToString(identity.store) + "), this is " + name + " (store " +
-                      ToString(wanted.store) + "); give --data of the right node");
+    return Status(
+        Code::kFailedPrecondition,
+        "the data directory belongs to node " + identity.name + " (store " +
+            ToString(identity.store) + "), this is " + name + " (store " + ToString(wanted.store) +
+            "); give --data of the right node" +
+            (identity.name == name ? ". If this directory was first started alone or with another "
+                                     "--cluster list, it holds another cluster (" +
+                                         ToString(identity.cluster) +
+                                         "): move it aside, and the node joins with an empty one"
+                                   : ""));
   }
   if (identity.api != spec.api) {
     const std::string held(ToString(identity.api));

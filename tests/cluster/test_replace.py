@@ -18,6 +18,7 @@ class Replace(ClusterTest):
         self.nodes = self.serving_cluster(*flags)
         self.at = endpoints(self.nodes)
         self.assert_ok(run('batch-put', '-', '--timeout-ms', '60000', at=self.at, stdin=ROWS))
+        wait_until('a healthy cluster', lambda: run('status', at=self.at).returncode == 0)
 
     def stores(self):
         """Returns {name: node} as `node list` has it."""
@@ -45,6 +46,9 @@ class Replace(ClusterTest):
         third.start().await_listening()
         self.assertIn('replaces a store', third.output())
         self.assertNotIn('clock', third.output())
+        answers = [node['status'] for node in json.loads(run('status', '--json', at=self.at).stdout)['nodes']]
+        stores = [status['store_id'] for status in answers if status]
+        self.assertEqual(len(stores), len(set(stores)), 'the successor is also shown as the old store')
         wait_until('the old store to be removed', lambda: set(self.stores()) == {'n1', 'n2', 'n3'})
         self.assertGreaterEqual(self.stores()['n3']['store_id'], 1000)
         wait_until('health', lambda: run('status', at=self.at).returncode == 0)
@@ -61,9 +65,9 @@ class Replace(ClusterTest):
         self.start()
         self.nodes[2].kill()
         self.assert_error(run('node', 'remove', 'n3', at=self.at), 1, 'rutile node replace n3')
-        new = self.node('new', '--join', self.nodes[0].address, name='n4').start()
+        new = self.node('new', '--join', self.nodes[0].address, name='n4').start().await_listening()
         self.assert_ok(run('node', 'replace', 'n3', 'n4', at=self.at))
-        self.assert_has_rows(new.await_listening().address)
+        self.assert_has_rows(new.address)
         self.assert_exits(self.nodes[2], 'was removed from cluster')
 
     @unittest.skipUnless(PREVIOUS_RELEASE.exists(), '../shared/compat is missing')
@@ -118,6 +122,7 @@ class Replace(ClusterTest):
         new = self.successor(third, 'n4').start()
         wait_until('the explanation', lambda: 'or start n2' in new.output())
         self.assertIn('rutile recover n3 n2', new.output())
+        wait_until('the node to tell callers', lambda: 'rutile recover' in run('status', at=new.address).stderr)
         second.start()
         new.await_listening()
         self.assertEqual(self.stores()['n3']['state'], 'leaving')
