@@ -44,7 +44,8 @@ Result<std::unique_ptr<WaitingServer>> WaitingServer::Start(ServerOptions option
   }
   RegisterHealth(methods, [] { return false; });
   options.http = http;
-  options.why_unavailable = [self = waiting.get()] { return self->reason(); };
+  // PD's words tell clients that the call had no effect, so that they repeat it.
+  options.why_unavailable = [self = waiting.get()] { return "not leader: " + self->reason(); };
   RUTILE_ASSIGN_OR_RETURN(waiting->server_, StartH2Server(options, std::move(methods), {&loop}));
   return waiting;
 }
