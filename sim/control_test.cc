@@ -23,7 +23,7 @@ class ControlTest : public ::testing::Test {
     for (std::size_t i = 0; i < cluster_.size(); ++i) cluster_.Start(i);
     world_.RunFor(Seconds(15));
   }
-  ~ControlTest() override { EXPECT_THAT(cluster_.violations(), ::testing::IsEmpty()); }
+  void TearDown() override { EXPECT_THAT(cluster_.violations(), ::testing::IsEmpty()); }
 
   static Cluster::Options FourNodes() {
     Cluster::Options options;

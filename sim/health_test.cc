@@ -31,7 +31,7 @@ class ReportedHealth : public ::testing::Test {
     judge_.Start();
     EXPECT_TRUE(AwaitHealthy(Seconds(10))) << Complaints();
   }
-  ~ReportedHealth() override { EXPECT_THAT(judge_.problems(), IsEmpty()); }
+  void TearDown() override { EXPECT_THAT(judge_.problems(), IsEmpty()); }
 
   static Cluster::Options Options() {
     Cluster::Options options;

@@ -191,8 +191,8 @@ TEST_P(Join, NobodyKeepsCallingANodeThatWasRemoved) {
   world_.RunFor(Seconds(60));
   const std::uint64_t before = cluster_.network().counts().sent;
   world_.RunFor(Seconds(10));
-  // Three idle nodes: ten messages a second in each of six directions.
-  EXPECT_LE(cluster_.network().counts().sent - before, 600u);
+  // Three idle nodes: eleven messages a second, one of them a health report, in six directions.
+  EXPECT_LE(cluster_.network().counts().sent - before, 660u);
 }
 
 // No node is taken for dead during these tests, so only the decommission can move its replicas.

@@ -58,7 +58,7 @@ void ClusterLevel::Lose(const std::set<std::size_t>& lost) {
 Status ClusterLevel::Recover(const std::set<std::size_t>& named,
                              std::optional<std::uint64_t> stop_after, bool must_refuse) {
   if (recovery_ == nullptr) recovery_ = std::make_unique<RecoveryOperator>(*world_, *cluster_);
-  const Status status = recovery_->Run({.nodes = named, .stop_after = stop_after});
+  Status status = recovery_->Run({.nodes = named, .stop_after = stop_after});
   story_ += recovery_->TakeOutput() + "recover: " + status.ToString() + "\n";
   // Earlier writes to the announced ranges may be gone, so they count as unanswered.
   for (const std::unique_ptr<Call>& call : calls_) {
