@@ -96,7 +96,6 @@ class Access(TlsTest):
         self.administer('put', 'k', 'v')
         self.assert_ok(run('get', 'k', *self.root, at=joined.address), 'v\n')
 
-    @without('keyspaces', 'tls')  # It tests callers without any identity.
     @without('tls')  # A certificate would identify the caller without any token.
     def test_a_lost_secret_is_replaced_on_all_nodes_at_once(self):
         nodes = self.serving_cluster(*self.guarded)
@@ -115,6 +114,7 @@ class Access(TlsTest):
         self.administer('access', 'show')
         self.assert_denied('get', 'k', '--token-file', old)
 
+    @without('keyspaces', 'tls')  # It tests callers without any identity.
     def test_a_cluster_that_serves_is_audited_and_then_closed(self):
         audit, port = pathlib.Path(self.path('audit')), free_port()
         node = self.serving('data', '--secret-file', self.secret, '--audit-log', str(audit),
