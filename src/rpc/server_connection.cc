@@ -282,7 +282,10 @@ class ServerStream final : public H2Stream {
       refused_ = true;
       return RefuseAsHttp(is_post_ ? 415 : 405);
     }
-    if (shared_.stopping.load(std::memory_order_relaxed)) return Refuse(ServerIsStopping());
+    const auto& why = shared_.options.why_unavailable;
+    if (shared_.stopping.load(std::memory_order_relaxed)) {
+      return Refuse(why ? Status(Code::kUnavailable, why()) : ServerIsStopping());
+    }
     if (connection_.is_for_nodes() && !path_.starts_with(kNodeCalls)) {
       const Instant now = posix::PosixClock().Now();
       Refuse(shared_.connections.Refuse(connection_.peer(), now));
@@ -299,9 +302,7 @@ class ServerStream final : public H2Stream {
     }
     method_ = shared_.methods.Find(path_);
     if (method_ == nullptr) {
-      if (const auto& why = shared_.options.why_unavailable) {
-        return Refuse(Status(Code::kUnavailable, why()));
-      }
+      if (why) return Refuse(Status(Code::kUnavailable, why()));
       if (UnsupportedCalls* const unsupported = shared_.options.unsupported) {
         unsupported->Record(UnsupportedCalls::Protocol::kGrpc, path_);
       }
