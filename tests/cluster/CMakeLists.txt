@@ -3,13 +3,19 @@
 file(GLOB modules CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} test_*.py)
 foreach(file IN LISTS modules)
   string(REGEX REPLACE "^test_(.*)\\.py$" "\\1" name ${file})
-  foreach(test cluster_${name} features_cluster_${name})
+  set(tests cluster_${name})
+  if(NOT name STREQUAL pods)  # The manifests configure its nodes, so features change nothing.
+    list(APPEND tests features_cluster_${name})
+  endif()
+  foreach(test IN LISTS tests)
     add_test(NAME ${test}
              COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/run.py $<TARGET_FILE:rutile> test_${name})
     # Some files use fixed ports, so the two runs of a file must not overlap.
     set_tests_properties(${test} PROPERTIES SKIP_RETURN_CODE 77 RESOURCE_LOCK ${file})
+    if(test MATCHES "^features_")
+      set_tests_properties(${test} PROPERTIES ENVIRONMENT RUTILE_TEST_FEATURES=all)
+    endif()
   endforeach()
-  set_tests_properties(features_cluster_${name} PROPERTIES ENVIRONMENT RUTILE_TEST_FEATURES=all)
 endforeach()
 
 # Data directories that earlier releases wrote.
