@@ -135,7 +135,7 @@ class JoinCall : public std::enable_shared_from_this<JoinCall> {
     if (const Status planned = Plan(); !planned.ok()) return Fail(planned);
     placement_.ReachVersion(placement::cluster_version::kMoves,
                             [self = shared_from_this()](const Status& reached) {
-                              if (!reached.ok()) return self->Fail(reached);
+                              if (!reached.ok()) return self->Retry(reached);
                               self->info_.id.IsZero() ? self->GetId() : self->ExecuteFrom(0);
                             });
   }
