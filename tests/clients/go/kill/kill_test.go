@@ -137,6 +137,13 @@ func TestClientRecoversFromAReplacedDisk(t *testing.T) {
 	if err := client.Delete(t.Context(), key); err != nil {
 		t.Errorf("delete after the replacement: %v", err)
 	}
+	// A node that is stopped before it has joined exits with an error.
+	cluster.Eventually(t, 2*time.Minute, func() error {
+		if output, err := servers.Run(t.Context(), "status"); err != nil {
+			return fmt.Errorf("%w: %s", err, output)
+		}
+		return nil
+	})
 }
 
 // readBack checks with a fresh client that each acknowledged write is there, with its value.
