@@ -2,7 +2,7 @@
 import signal
 
 from features import without
-from harness import ClusterTest, endpoints, run
+from harness import ClusterTest, endpoints, run, wait_until
 
 
 class Reach(ClusterTest):
@@ -23,6 +23,7 @@ class Reach(ClusterTest):
     def test_the_address_of_any_one_node_does_for_everything(self):
         nodes = self.start('--api-version', 'v2')
         self.assert_ok(run('keyspace', 'create', 'k1', '--timeout-ms', '30000', at=endpoints(nodes)))
+        wait_until('all nodes to be ready', lambda: run('status', at=endpoints(nodes)).returncode == 0)
         for node in nodes:
             at = node.address
             self.assert_ok(run('txn', '--keyspace', 'k1', at=at, stdin='put k v\nget k\n'))
