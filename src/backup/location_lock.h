@@ -39,7 +39,7 @@ class LocationLock {
 
   enum class Purpose : std::uint8_t {
     kCreate,  // Excludes kCreate and kPrune.
-    kPrune,   // Likewise. It goes on without a file while the storage is full.
+    kPrune,   // Excludes the same. It proceeds without a lock file if the storage is full.
     // Excludes nobody. It tells prune that objects without a manifest may be about to get one.
     kLogBackup,
   };

@@ -140,12 +140,12 @@ Result<OwnCluster> Joining::Begin() {
                                 .store = StoreId(offer.store_id()),
                                 .name = offer.name(),
                                 .api = api.value()};
-  // Before the cluster counts on it: whoever has a name there has a place for data.
+  // The identity is saved first, so that every registered store has a data directory.
   RUTILE_RETURN_IF_ERROR(node::SaveIdentity(finder_.files, identity));
-  return GoOn(identity);
+  return Resume(identity);
 }
 
-Result<OwnCluster> Joining::GoOn(const node::Identity& identity) {
+Result<OwnCluster> Joining::Resume(const node::Identity& identity) {
   options_.name = identity.name;
   RUTILE_RETURN_IF_ERROR(CompleteJoinAddresses(&options_));
   RUTILE_ASSIGN_OR_RETURN(const JoinResponse answer, Ask(identity));

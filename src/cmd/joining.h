@@ -24,7 +24,7 @@ class Joining {
   // Joins with an empty directory.
   Result<OwnCluster> Begin();
   // Finishes a join that was interrupted after the identity was saved.
-  Result<OwnCluster> GoOn(const node::Identity& identity);
+  Result<OwnCluster> Resume(const node::Identity& identity);
 
  private:
   // Repeats the request until the cluster accepts or refuses it.

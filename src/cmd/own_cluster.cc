@@ -83,7 +83,7 @@ Result<OwnCluster> FindOwnCluster(const ClusterFinder& finder, ServerOptions* op
     Joining joining(finder, options);
     if (!identity.ok() && identity.status().code() != Code::kNotFound) return identity.status();
     if (!identity.ok()) return joining.Begin();
-    if (!has_others) return joining.GoOn(identity.value());
+    if (!has_others) return joining.Resume(identity.value());
   }
   OwnCluster own;
   if (!options->cluster.empty()) {
@@ -104,7 +104,7 @@ Result<OwnCluster> FindOwnCluster(const ClusterFinder& finder, ServerOptions* op
       if (has_others) return Remember(identity.value(), std::move(known).value(), options);
       const std::vector<Member>& listed = own.cluster.members;
       options->join = (listed.front().name == options->name ? listed[1] : listed[0]).address;
-      return Joining(finder, options).GoOn(identity.value());
+      return Joining(finder, options).Resume(identity.value());
     }
   }
   Result<Identity> established = node::EstablishIdentity(finder.files, own.cluster, options->name);

@@ -14,7 +14,7 @@ namespace rutile::cmd {
 // The threads of one server. ARCHITECTURE.md says what runs on each and what it may block on.
 //
 // The threads start with the object and stop in Shutdown(). The executors stay valid until the
-// object is destroyed, so whoever still posts to them afterwards does no harm.
+// object is destroyed, so it is safe to post to them after Shutdown().
 //
 // The accessors are safe from any thread. The other methods belong to the thread that starts and
 // stops the server.

@@ -100,7 +100,7 @@ class Planner {
     return group;
   }
 
-  // Of two regions that share a key, the one with the higher version had it later.
+  // If two regions share a key, the one with the higher version had it later.
   void IndexVersions() {
     std::vector<const Region*> all;
     for (const auto& [id, group] : groups_) {
