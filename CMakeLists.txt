@@ -40,8 +40,8 @@ include(cmake/proto.cmake)
 
 # The order of these lines is the order of dependency: a room may use only rooms above it. The
 # rooms' own CMakeLists.txt name which of them; tools/tidy.py compares that with the includes.
-foreach(room base codec env crypto pairs raft wal engine mvcc txn cop store kv placement client
-        backup access node rpc recovery cmd)
+foreach(room base codec env crypto pairs raft wal engine mvcc txn cop store kv placement schedule
+        transport client backup access node rpc recovery server cmd)
   add_subdirectory(src/${room})
 endforeach()
 add_subdirectory(src/testing)

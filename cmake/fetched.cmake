@@ -9,7 +9,7 @@ if("raft" IN_LIST RUTILE_COMPONENTS)
   list(APPEND rooms raft)
 endif()
 if("client" IN_LIST RUTILE_COMPONENTS)
-  list(APPEND rooms codec env client rpc)
+  list(APPEND rooms codec env transport client)
 endif()
 
 include(cmake/rutile_library.cmake)

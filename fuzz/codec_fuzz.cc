@@ -8,15 +8,15 @@
 #include "codec/keys.h"
 #include "codec/memcomparable.h"
 #include "fuzz/input.h"
-#include "kv/raw_value.h"
+#include "kv/raw/raw_value.h"
 #include "placement/state.h"
 #include "raft/types.h"
-#include "store/apply_queue.h"
-#include "store/command.h"
+#include "store/apply/apply_queue.h"
+#include "store/apply/command.h"
 #include "store/peer_message.h"
-#include "store/region.h"
-#include "wal/entry_block.h"
-#include "wal/format.h"
+#include "store/region/region.h"
+#include "wal/format/entry_block.h"
+#include "wal/format/format.h"
 
 namespace rutile::fuzz {
 namespace {

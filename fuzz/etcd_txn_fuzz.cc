@@ -10,9 +10,9 @@
 #include "codec/keys.h"
 #include "fuzz/input.h"
 #include "placement/command_limits.h"
-#include "placement/value_apply.h"
+#include "placement/etcd/apply.h"
 #include "proto/etcd.pb.h"
-#include "rpc/services/etcd_convert.h"
+#include "rpc/services/etcd/etcd_convert.h"
 
 namespace rutile::fuzz {
 namespace {

@@ -22,7 +22,7 @@
 #include "fuzz/input.h"
 #include "proto/kvrpcpb.pb.h"
 #include "proto/tikvpb.pb.h"
-#include "rpc/h2_server.h"
+#include "rpc/server/h2_server.h"
 
 namespace rutile::fuzz {
 namespace {

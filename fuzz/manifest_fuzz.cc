@@ -11,10 +11,10 @@
 #include <utility>
 #include <vector>
 
-#include "backup/layers.h"
-#include "backup/prune.h"
 #include "backup/ranges.h"
-#include "backup/repository.h"
+#include "backup/repository/layers.h"
+#include "backup/repository/prune.h"
+#include "backup/repository/repository.h"
 #include "base/check.h"
 #include "crypto/digest.h"
 #include "fuzz/input.h"

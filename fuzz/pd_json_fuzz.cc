@@ -9,8 +9,8 @@
 
 #include "base/check.h"
 #include "fuzz/input.h"
-#include "rpc/pd_json.h"
-#include "rpc/pd_requests.h"
+#include "rpc/pd_api/pd_json.h"
+#include "rpc/pd_api/pd_requests.h"
 
 namespace rutile::fuzz {
 namespace {

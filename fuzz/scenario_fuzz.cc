@@ -4,7 +4,7 @@
 
 #include "base/check.h"
 #include "fuzz/input.h"
-#include "sim/scenario_text.h"
+#include "sim/scenario/scenario_text.h"
 
 int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   const auto text = rutile::sim::ParseScenario("a.scenario", rutile::fuzz::AsText(data, size));

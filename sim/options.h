@@ -11,14 +11,14 @@
 
 #include "base/status.h"
 #include "base/time.h"
-#include "sim/cluster.h"
-#include "sim/compactions.h"
-#include "sim/fault_script.h"
-#include "sim/garbage_workload.h"
-#include "sim/splits.h"
-#include "sim/transaction_workload.h"
-#include "sim/turnover.h"
-#include "sim/workload.h"
+#include "sim/cluster/cluster.h"
+#include "sim/faults/compactions.h"
+#include "sim/faults/fault_script.h"
+#include "sim/faults/splits.h"
+#include "sim/faults/turnover.h"
+#include "sim/workloads/gc_workload.h"
+#include "sim/workloads/transaction_workload.h"
+#include "sim/workloads/workload.h"
 
 namespace rutile::sim {
 

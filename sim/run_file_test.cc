@@ -4,7 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "base/random.h"
-#include "sim/history.h"
+#include "sim/checkers/history.h"
 #include "sim/minimize.h"
 #include "sim/simulation.h"
 

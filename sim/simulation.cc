@@ -5,16 +5,16 @@
 #include <set>
 #include <utility>
 
-#include "base/buggify.h"
-#include "base/probe.h"
+#include "base/diagnostics/buggify.h"
+#include "base/diagnostics/probe.h"
 #include "codec/crc64.h"
 #include "codec/keys.h"
-#include "kv/raw_value.h"
-#include "kv/safe_point.h"
-#include "sim/oracle.h"
+#include "kv/gc/safe_point.h"
+#include "kv/raw/raw_value.h"
+#include "sim/checkers/oracle.h"
+#include "sim/checkers/snapshot_isolation.h"
 #include "sim/run_file.h"
-#include "sim/snapshot_isolation.h"
-#include "sim/transaction_records.h"
+#include "sim/workloads/transaction_records.h"
 
 namespace rutile::sim {
 namespace {

@@ -9,18 +9,18 @@
 #include <vector>
 
 #include "base/time.h"
-#include "sim/cluster.h"
-#include "sim/compactions.h"
-#include "sim/garbage_workload.h"
-#include "sim/health_judge.h"
-#include "sim/monitor.h"
-#include "sim/nemesis.h"
+#include "sim/checkers/health_checker.h"
+#include "sim/checkers/monitor.h"
+#include "sim/cluster/cluster.h"
+#include "sim/faults/compactions.h"
+#include "sim/faults/nemesis.h"
+#include "sim/faults/splits.h"
+#include "sim/faults/turnover.h"
 #include "sim/options.h"
-#include "sim/splits.h"
-#include "sim/transaction_records.h"
-#include "sim/transaction_workload.h"
-#include "sim/turnover.h"
-#include "sim/workload.h"
+#include "sim/workloads/gc_workload.h"
+#include "sim/workloads/transaction_records.h"
+#include "sim/workloads/transaction_workload.h"
+#include "sim/workloads/workload.h"
 
 namespace rutile::sim {
 

@@ -4,7 +4,7 @@
 
 #include <cstdlib>
 
-#include "sim/trace_checker.h"
+#include "sim/trace/trace_checker.h"
 
 namespace rutile::sim {
 namespace {

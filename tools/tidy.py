@@ -10,7 +10,8 @@ from typing import NamedTuple
 
 # Room -> the rooms that it may include. Adding an arrow is an architectural decision: do it in its
 # own commit, and say why. The DEPS in src/*/CMakeLists.txt must stay within these.
-BELOW_NODE = {'base', 'codec', 'env', 'crypto', 'pairs', 'raft', 'wal', 'engine', 'mvcc', 'txn', 'store', 'kv', 'placement'}
+BELOW_NODE = {'base', 'codec', 'env', 'crypto', 'pairs', 'raft', 'wal', 'engine', 'mvcc', 'txn', 'store', 'kv', 'placement',
+              'schedule'}
 LAYERS = {
     'base': set(),
     'codec': {'base'},
@@ -26,20 +27,23 @@ LAYERS = {
     'store': {'base', 'codec', 'env', 'raft', 'wal', 'engine'},
     'kv': {'base', 'codec', 'env', 'pairs', 'engine', 'mvcc', 'txn', 'store'},
     'placement': {'base', 'codec', 'env', 'raft', 'engine', 'store'},
+    'schedule': {'base', 'codec', 'env', 'engine', 'store', 'kv', 'placement'},
     'client': {'base', 'codec', 'env', 'proto'},
-    'client_grpc': {'base', 'client', 'env', 'rpc_wire'},
+    'client_grpc': {'base', 'client', 'env', 'transport_h2'},
     'backup': {'base', 'codec', 'env', 'crypto', 'pairs', 'client', 'client_grpc', 'proto'},
     'access': {'base', 'codec', 'proto'},
     'node': BELOW_NODE,
-    'rpc_seam': {'base', 'client'},
-    'rpc_wire': {'base', 'env', 'client', 'proto', 'rpc_seam'},
-    'rpc_http': {'base', 'env', 'rpc_wire'},
-    'rpc_services': {'base', 'codec', 'env', 'mvcc', 'txn', 'cop', 'store', 'kv', 'placement', 'proto', 'rpc_seam'},
-    'rpc': BELOW_NODE | {'access', 'client', 'cop', 'node', 'proto', 'rpc_http', 'rpc_seam', 'rpc_services',
-                         'rpc_wire'},
+    'transport': {'base', 'client'},
+    'transport_h2': {'base', 'env', 'client', 'proto', 'transport'},
+    'rpc_http': {'base', 'env', 'transport_h2'},
+    'rpc_services': {'base', 'codec', 'env', 'mvcc', 'txn', 'cop', 'store', 'kv', 'placement', 'proto', 'transport'},
+    'rpc': BELOW_NODE | {'access', 'client', 'cop', 'node', 'proto', 'rpc_http', 'rpc_services', 'transport',
+                         'transport_h2'},
     'recovery': BELOW_NODE | {'client', 'node', 'proto', 'rpc_services'},
-    'cmd': BELOW_NODE | {'access', 'backup', 'client', 'client_grpc', 'cop', 'node', 'proto', 'rpc', 'rpc_seam',
-                         'rpc_services', 'rpc_wire', 'bench', 'sim', 'recovery'},
+    'server': BELOW_NODE | {'access', 'client', 'client_grpc', 'cop', 'node', 'proto', 'recovery', 'rpc',
+                            'rpc_services', 'transport', 'transport_h2'},
+    'cmd': BELOW_NODE | {'access', 'backup', 'client', 'client_grpc', 'cop', 'node', 'proto', 'rpc', 'rpc_services',
+                         'transport', 'transport_h2', 'bench', 'sim', 'recovery', 'server'},
     'sim': BELOW_NODE | {'client', 'node', 'proto', 'rpc_services', 'testing', 'raft_testing', 'sim_oracle', 'sim_picture',
                          'recovery'},
     'bench': BELOW_NODE | {'client', 'client_grpc', 'cop', 'node', 'proto', 'rpc', 'testing'},
@@ -57,15 +61,15 @@ DOUBLE = re.compile(r'env/sim/.*|.*testing[/.].*')
 
 # Where the machine is touched for real, or another's library is wrapped that touches it. All else
 # runs in the simulated world too, where one seed must give one run.
-REAL = ('src/env/posix/', 'src/rpc/', 'src/rpc/wire/', 'src/cmd/', 'src/engine/rocks/', 'src/backup/', 'bench/',
+REAL = ('src/env/posix/', 'src/rpc/', 'src/transport/h2/', 'src/server/', 'src/cmd/', 'src/engine/rocks/', 'src/backup/', 'bench/',
         'src/rpc/http/', 'tests/', 'fuzz/')
 MACHINE = re.compile(r'thread|future|condition_variable|semaphore|latch|barrier|stop_token|random|ctime|time\.h'
                      r'|fstream|filesystem|csignal|signal\.h|sys/.*|unistd\.h|fcntl\.h|poll\.h|dirent\.h|pthread\.h'
                      r'|sched\.h|netdb\.h|netinet/.*|arpa/.*|net/.*')
 MACHINE_ALLOWED = REAL + ('src/base/mutex.h', 'src/testing/', 'fuzz/')
 # Rooms of their own inside another, by how their paths begin.
-INNER_ROOMS = {'src/client/client.': 'client_grpc', 'src/rpc/seam/': 'rpc_seam', 'src/rpc/services/': 'rpc_services', 'src/rpc/wire/': 'rpc_wire',
-               'src/rpc/http/': 'rpc_http'}
+INNER_ROOMS = {'src/client/client.': 'client_grpc', 'src/rpc/services/': 'rpc_services',
+               'src/rpc/http/': 'rpc_http', 'src/transport/h2/': 'transport_h2'}
 
 
 class Rule(NamedTuple):

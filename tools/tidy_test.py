@@ -237,23 +237,23 @@ class TidyTest(unittest.TestCase):
 
     def test_simulated_nodes_have_services_and_no_wire(self):
         self.plant('sim/CMakeLists.txt', 'rutile_library(sim SOURCES a.cc)\n')
-        self.plant('sim/a.cc', '#include "rpc/h2_server.h"\n')
+        self.plant('sim/a.cc', '#include "rpc/server/h2_server.h"\n')
         self.assert_finds('sim/ may not include rpc/')
         self.plant('sim/a.cc', '#include "rpc/services/methods.h"\n')
         self.assertEqual(self.found(), [])
-        self.plant('src/rpc/services/a.cc', '#include "rpc/h2_server.h"\n')
+        self.plant('src/rpc/services/a.cc', '#include "rpc/server/h2_server.h"\n')
         self.plant('src/rpc/CMakeLists.txt', 'rutile_library(rpc_services SOURCES services/a.cc)\n')
         self.assert_finds('rpc_services/ may not include rpc/')
-        self.plant('src/rpc/services/a.cc', '#include "rpc/wire/h2_channel.h"\n')
-        self.assert_finds('rpc_services/ may not include rpc_wire/')
+        self.plant('src/rpc/services/a.cc', '#include "transport/h2/h2_channel.h"\n')
+        self.assert_finds('rpc_services/ may not include transport_h2/')
 
     def test_the_wire_of_clients_has_nothing_of_a_store(self):
-        self.plant('src/rpc/CMakeLists.txt', 'rutile_library(rpc_wire SOURCES wire/a.cc)\n')
-        self.plant('src/rpc/wire/a.cc', '#include "rpc/seam/channel.h"\n')
+        self.plant('src/transport/CMakeLists.txt', 'rutile_library(transport_h2 SOURCES h2/a.cc)\n')
+        self.plant('src/transport/h2/a.cc', '#include "transport/channel.h"\n')
         self.assertEqual(self.found(), [])
-        for named, room in {'rpc/services/methods.h': 'rpc_services', 'rpc/h2_server.h': 'rpc', 'store/store.h': 'store'}.items():
-            self.plant('src/rpc/wire/a.cc', f'#include "{named}"\n')
-            self.assert_finds(f'rpc_wire/ may not include {room}/')
+        for named, room in {'rpc/services/methods.h': 'rpc_services', 'rpc/server/h2_server.h': 'rpc', 'store/store.h': 'store'}.items():
+            self.plant('src/transport/h2/a.cc', f'#include "{named}"\n')
+            self.assert_finds(f'transport_h2/ may not include {room}/')
 
     def test_a_pure_room_takes_nothing_impure(self):
         for named in ('<thread>', '<mutex>', '<chrono>', '<random>', '<atomic>', '<fstream>', '<sys/socket.h>',
@@ -267,7 +267,7 @@ class TidyTest(unittest.TestCase):
         self.assert_finds('no floating point')
 
     def test_production_includes_no_double(self):
-        for named in ('env/sim/world.h', 'raft/testing/test_cluster.h', 'rpc/node_testing.h'):
+        for named in ('env/sim/world.h', 'raft/testing/test_cluster.h', 'rpc/testing/node_testing.h'):
             with self.subTest(named):
                 self.plant('src/node/a.cc', f'#include "{named}"\n')
                 self.plant('src/node/CMakeLists.txt', 'rutile_library(node SOURCES a.cc)\n')

@@ -26,7 +26,7 @@
 #include "bench/median.h"
 #include "codec/keys.h"
 #include "engine/rocks/rocks_engine.h"
-#include "kv/garbage_filter.h"
+#include "kv/gc/compaction_filter.h"
 #include "kv/region_marks.h"
 #include "mvcc/keys.h"
 #include "mvcc/records.h"

@@ -4,7 +4,7 @@
 
 #include "proto/kvrpcpb.pb.h"
 #include "proto/tikvpb.pb.h"
-#include "rpc/testing.h"
+#include "rpc/testing/server_testing.h"
 
 namespace rutile::bench {
 namespace {

@@ -5,7 +5,7 @@
 #include "proto/etcd.pb.h"
 #include "proto/pdpb.pb.h"
 #include "proto/tikvpb.pb.h"
-#include "rpc/testing.h"
+#include "rpc/testing/server_testing.h"
 
 namespace rutile::bench {
 namespace {

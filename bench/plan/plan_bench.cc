@@ -14,7 +14,7 @@
 #include <vector>
 
 #include "bench/median.h"
-#include "placement/testing/planned_world.h"
+#include "schedule/testing/planned_world.h"
 
 namespace rutile::placement {
 namespace {

@@ -13,7 +13,7 @@
 #include <string_view>
 #include <vector>
 
-#include "base/log.h"
+#include "base/diagnostics/log.h"
 #include "base/random.h"
 #include "engine/kv_engine.h"
 #include "env/posix/posix_clock.h"

@@ -1,5 +1,5 @@
 'use strict';
-// What happened, as the program wrote it down (PageData in sim/page.cc), and what follows from it.
+// What happened, as the program wrote it down (PageData in sim/report/page.cc), and what follows from it.
 
 const run = JSON.parse(document.getElementById('run').textContent);
 

@@ -1,5 +1,8 @@
 rutile_library(access
-  SOURCES needs.cc policy.cc policy_change.cc
+  SOURCES
+    needs.cc
+    policy.cc
+    policy_change.cc
   DEPS base codec proto)
 
 rutile_test(access

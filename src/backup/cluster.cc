@@ -4,7 +4,7 @@
 #include <future>
 #include <thread>
 
-#include "client/lock_resolver.h"
+#include "client/txn/lock_resolver.h"
 #include "codec/memcomparable.h"
 #include "proto/keyspacepb.pb.h"
 #include "proto/pdpb.pb.h"

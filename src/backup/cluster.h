@@ -10,8 +10,8 @@
 
 #include "base/random.h"
 #include "client/client.h"
-#include "client/connections.h"
-#include "client/txn_core.h"
+#include "client/routing/connections.h"
+#include "client/txn/txn_core.h"
 #include "env/posix/posix_clock.h"
 #include "env/posix/thread_executor.h"
 #include "proto/rutile/backup.pb.h"

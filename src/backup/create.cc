@@ -4,11 +4,11 @@
 #include <mutex>
 #include <utility>
 
-#include "backup/catalog.h"
-#include "backup/cut.h"
-#include "backup/layers.h"
-#include "backup/location_lock.h"
 #include "backup/ranges.h"
+#include "backup/repository/catalog.h"
+#include "backup/repository/layers.h"
+#include "backup/repository/location_lock.h"
+#include "backup/snapshot.h"
 
 namespace rutile::backup {
 namespace {

@@ -4,8 +4,8 @@
 #include <vector>
 
 #include "backup/cluster.h"
-#include "backup/file_check.h"
-#include "backup/repository.h"
+#include "backup/repository/file_check.h"
+#include "backup/repository/repository.h"
 #include "backup/work.h"
 
 namespace rutile::backup {

@@ -3,7 +3,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "backup/repository.h"
+#include "backup/repository/repository.h"
 
 namespace rutile::backup {
 namespace {

@@ -3,10 +3,10 @@
 #include <algorithm>
 #include <atomic>
 
-#include "backup/catalog.h"
-#include "backup/file_check.h"
-#include "backup/layers.h"
 #include "backup/ranges.h"
+#include "backup/repository/catalog.h"
+#include "backup/repository/file_check.h"
+#include "backup/repository/layers.h"
 #include "backup/target.h"
 
 namespace rutile::backup {

@@ -4,7 +4,7 @@
 #include <optional>
 
 #include "backup/cluster.h"
-#include "backup/repository.h"
+#include "backup/repository/repository.h"
 #include "backup/rules.h"
 #include "backup/work.h"
 

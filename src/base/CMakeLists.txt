@@ -1,12 +1,36 @@
-rutile_library(base SOURCES buggify.cc check.cc host_port.cc log.cc log_slice.cc metrics.cc probe.cc request_trace.cc
-                    status.cc printable.cc exceptions.cc
-                    problem.cc)
+rutile_library(base
+  SOURCES
+    check.cc
+    diagnostics/buggify.cc
+    diagnostics/log.cc
+    diagnostics/metrics.cc
+    diagnostics/probe.cc
+    diagnostics/problem.cc
+    diagnostics/request_trace.cc
+    exceptions.cc
+    host_port.cc
+    log_slice.cc
+    printable.cc
+    status.cc)
 
 rutile_test(base
-  SOURCES bytes_test.cc host_port_test.cc log_test.cc metrics_test.cc probe_test.cc quota_test.cc rare_test.cc small_vector_test.cc
-          key_range_test.cc request_trace_test.cc status_test.cc task_test.cc printable_test.cc exceptions_test.cc
-          json_test.cc
-          problem_test.cc
+  SOURCES
+    bytes_test.cc
+    diagnostics/log_test.cc
+    diagnostics/metrics_test.cc
+    diagnostics/probe_test.cc
+    diagnostics/problem_test.cc
+    diagnostics/request_trace_test.cc
+    exceptions_test.cc
+    host_port_test.cc
+    json_test.cc
+    key_range_test.cc
+    printable_test.cc
+    quota_test.cc
+    rare_test.cc
+    small_vector_test.cc
+    status_test.cc
+    task_test.cc
   DEPS base)
 
 rutile_install(base IN base

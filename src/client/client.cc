@@ -3,13 +3,13 @@
 #include <algorithm>
 #include <utility>
 
-#include "client/placement_calls.h"
+#include "client/routing/placement_calls.h"
 #include "env/posix/event_loop.h"
 #include "env/posix/posix_clock.h"
 #include "env/posix/thread_executor.h"
-#include "rpc/wire/h2_channel.h"
-#include "rpc/wire/listen_address.h"
-#include "rpc/wire/tls.h"
+#include "transport/h2/h2_channel.h"
+#include "transport/h2/listen_address.h"
+#include "transport/h2/tls.h"
 
 namespace rutile::client {
 

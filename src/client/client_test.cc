@@ -12,8 +12,8 @@
 
 #include "proto/kvrpcpb.pb.h"
 #include "proto/pdpb.pb.h"
-#include "rpc/services/tso_stream.h"
-#include "rpc/testing.h"
+#include "rpc/services/pd/tso_stream.h"
+#include "rpc/testing/server_testing.h"
 
 namespace rutile::client {
 namespace {

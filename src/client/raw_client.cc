@@ -4,8 +4,8 @@
 #include <set>
 #include <utility>
 
-#include "client/raw_batch.h"
-#include "client/raw_core.h"
+#include "client/raw/raw_batch.h"
+#include "client/raw/raw_core.h"
 #include "proto/kvrpcpb.pb.h"
 
 namespace rutile::client {

@@ -3,10 +3,10 @@
 #include <algorithm>
 #include <set>
 
-#include "client/held_locks.h"
-#include "client/txn_commit.h"
-#include "client/txn_core.h"
-#include "client/txn_reads.h"
+#include "client/txn/held_locks.h"
+#include "client/txn/txn_commit.h"
+#include "client/txn/txn_core.h"
+#include "client/txn/txn_reads.h"
 
 namespace rutile::client {
 namespace {

@@ -1,31 +1,80 @@
 find_package(CLI11 REQUIRED)
 find_library(LIBEDIT edit REQUIRED)
-find_library(PROFILER profiler REQUIRED)
 find_package(nlohmann_json REQUIRED)
 
 # CLI11's header is by far the most expensive one, and half of the files declare options.
 add_executable(rutile
-  bench.cc client_session.cc cluster_table.cc config_file.cc copy_pairs.cc fail.cc free_port.cc gc.cc gc_life.cc
-  hot_table.cc key_commands.cc keyspace.cc line_editor.cc lock_waits.cc main.cc make_room.cc node_command.cc node_status.cc options.cc
-  output.cc own_cluster.cc pair_lines.cc playground.cc progress.cc read_file.cc recover.cc region.cc region_key.cc
-  region_operator.cc replica_table.cc serve.cc server.cc
-  shell_history.cc sim_command.cc sim_jobs.cc sim_run.cc sim_scenarios.cc sim_totals.cc status.cc
-  stderr_log.cc text.cc text_lines.cc times_to_live.cc txn_shell.cc wal_command.cc wal_dump.cc
-  wal_stats.cc wal_transfer.cc
-  access_command.cc backup_command.cc backup_text.cc certificate_watch.cc config_command.cc data_encryption.cc
-  debug_bundle.cc diagnosis.cc node_settings.cc profiles.cc secrets.cc serve_flags.cc settings.cc tidb.cc
-  setting_range.cc stale_access_control.cc election_timeout_file.cc node_names.cc
-  server_threads.cc cluster_health.cc changed_list.cc joining.cc loopback_check.cc own_address.cc peer_finder.cc
-  archive_loop.cc client_files.cc
-  directory_check.cc founding.cc identify_client.cc identity_guard.cc deleted_files.cc)
+  admin/access_command.cc
+  admin/config_command.cc
+  admin/gc.cc
+  admin/gc_life.cc
+  admin/keyspace.cc
+  backup/backup_command.cc
+  backup/backup_text.cc
+  backup/client_files.cc
+  backup/log_backup_loop.cc
+  client_session.cc
+  cluster/cluster_health.cc
+  cluster/cluster_table.cc
+  cluster/debug_bundle.cc
+  cluster/hot_table.cc
+  cluster/node_command.cc
+  cluster/node_status.cc
+  cluster/recover.cc
+  cluster/region.cc
+  cluster/region_key.cc
+  cluster/region_operator.cc
+  cluster/replica_table.cc
+  cluster/status.cc
+  fail.cc
+  kv/bench.cc
+  kv/copy_pairs.cc
+  kv/key_commands.cc
+  kv/line_editor.cc
+  kv/lock_waits.cc
+  kv/pair_lines.cc
+  kv/progress.cc
+  kv/shell_history.cc
+  kv/text_lines.cc
+  kv/times_to_live.cc
+  kv/txn_shell.cc
+  main.cc
+  options.cc
+  output.cc
+  read_file.cc
+  serve/config_file.cc
+  serve/free_port.cc
+  serve/playground.cc
+  serve/serve.cc
+  serve/serve_flags.cc
+  serve/setting_range.cc
+  serve/settings.cc
+  serve/stderr_log.cc
+  serve/tidb.cc
+  sim/sim_command.cc
+  sim/sim_jobs.cc
+  sim/sim_run.cc
+  sim/sim_scenarios.cc
+  sim/sim_totals.cc
+  text.cc
+  wal/wal_command.cc
+  wal/wal_dump.cc
+  wal/wal_stats.cc
+  wal/wal_transfer.cc)
 target_link_libraries(rutile PRIVATE
-  rutile_backup rutile_cop rutile_load rutile_sim rutile_recovery rutile_rpc rutile_node rutile_client rutile_client_grpc rutile_options rutile_warnings
-  CLI11::CLI11 nlohmann_json::nlohmann_json ${LIBEDIT} ${PROFILER})
+  rutile_backup rutile_cop rutile_load rutile_sim rutile_server rutile_node rutile_client rutile_client_grpc
+  rutile_options rutile_warnings CLI11::CLI11 nlohmann_json::nlohmann_json ${LIBEDIT})
 target_precompile_headers(rutile PRIVATE <CLI/CLI.hpp>)
 rutile_allocator(rutile)
 
 # What needs no cluster. Commands as people use them: tests/cluster.
 rutile_test(cmd
-  SOURCES pair_lines.cc pair_lines_test.cc read_file.cc text.cc text_lines.cc text_lines_test.cc
+  SOURCES
+    kv/pair_lines.cc
+    kv/pair_lines_test.cc
+    kv/text_lines.cc
+    kv/text_lines_test.cc
+    read_file.cc
+    text.cc
   DEPS base
   LIBS nlohmann_json::nlohmann_json)

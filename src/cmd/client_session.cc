@@ -7,9 +7,9 @@
 
 #include "base/mutex.h"
 #include "base/trim.h"
-#include "cmd/secrets.h"
 #include "proto/keyspacepb.pb.h"
 #include "proto/pdpb.pb.h"
+#include "server/secrets.h"
 
 namespace rutile::cmd {
 namespace {

@@ -9,7 +9,7 @@
 
 #include "base/status.h"
 #include "client/client.h"
-#include "client/connections.h"
+#include "client/routing/connections.h"
 
 namespace CLI {
 class App;

@@ -7,7 +7,7 @@
 #include <memory>
 #include <optional>
 
-#include "cmd/text_lines.h"
+#include "cmd/kv/text_lines.h"
 
 namespace rutile::cmd {
 

@@ -4,15 +4,54 @@ find_library(FARMHASH farmhash REQUIRED)
 find_package(ZLIB REQUIRED)
 
 rutile_library(cop
-  SOURCES aggregate.cc aggregation.cc analyze_index.cc analyze_rows.cc answer_writer.cc arithmetic.cc casts.cc
-          checksum.cc collation.cc column.cc comparisons.cc context.cc control.cc date_parser.cc date_time.cc
-          datum.cc decimal.cc decimal_formats.cc expression.cc field_type.cc fm_sketch.cc general_weights.cc
-          index_scan.cc logic.cc operators.cc pushdown.cc query.cc row.cc scan.cc select.cc signatures.cc
-          strings.cc table_scan.cc time_zone.cc top_n.cc memory_budget.cc request_parser.cc
+  SOURCES
+    analyze/analyze_index.cc
+    analyze/analyze_rows.cc
+    analyze/checksum.cc
+    analyze/fm_sketch.cc
+    codec/datum.cc
+    codec/decimal_formats.cc
+    codec/request_parser.cc
+    codec/response_writer.cc
+    codec/row.cc
+    context.cc
+    exec/aggregate.cc
+    exec/aggregation.cc
+    exec/index_scan.cc
+    exec/operators.cc
+    exec/scan.cc
+    exec/select.cc
+    exec/table_scan.cc
+    exec/top_n.cc
+    expr/expression.cc
+    expr/pushdown.cc
+    expr/signatures.cc
+    functions/arithmetic.cc
+    functions/casts.cc
+    functions/comparisons.cc
+    functions/control.cc
+    functions/logic.cc
+    functions/strings.cc
+    memory_budget.cc
+    query.cc
+    types/collation.cc
+    types/column.cc
+    types/date_parser.cc
+    types/date_time.cc
+    types/decimal.cc
+    types/field_type.cc
+    types/general_weights.cc
+    types/time_zone.cc
   DEPS base codec env crypto engine mvcc proto
   LIBS ${CCTZ} ${FARMHASH} ${GMP} ZLIB::ZLIB)
 
 rutile_test(cop
-  SOURCES analyze_test.cc any_input_test.cc date_time_test.cc decimal_test.cc functions_test.cc select_test.cc
-          limits_test.cc
+  SOURCES
+    analyze/analyze_test.cc
+    any_input_test.cc
+    exec/select_test.cc
+    functions/functions_test.cc
+    limits_test.cc
+    types/date_time_test.cc
+    types/decimal_test.cc
   DEPS base codec crypto cop proto)

@@ -6,7 +6,7 @@
 #include <cstdlib>
 
 #include "base/random.h"
-#include "cop/signatures.h"
+#include "cop/expr/signatures.h"
 #include "cop/testing/plans.h"
 
 namespace rutile::cop::testing {

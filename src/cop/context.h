@@ -8,9 +8,9 @@
 #include <vector>
 
 #include "base/status.h"
-#include "cop/column.h"
 #include "cop/memory_budget.h"
-#include "cop/time_zone.h"
+#include "cop/types/column.h"
+#include "cop/types/time_zone.h"
 #include "env/env.h"
 
 namespace rutile::cop {

@@ -3,8 +3,8 @@
 #include <gtest/gtest.h>
 #include <openssl/evp.h>
 
+#include "cop/codec/request_parser.h"
 #include "cop/memory_budget.h"
-#include "cop/request_parser.h"
 #include "cop/testing/plans.h"
 
 namespace rutile::cop::testing {

@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "cop/scan.h"
+#include "cop/exec/scan.h"
 
 namespace rutile::cop {
 namespace {

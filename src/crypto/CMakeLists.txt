@@ -1,8 +1,13 @@
 find_package(OpenSSL 3 REQUIRED)
 
 rutile_library(crypto
-  SOURCES digest.cc encrypted_files.cc file_cipher.cc keyring.cc stray_headers.cc
-          aes_gcm.cc
+  SOURCES
+    aes_gcm.cc
+    digest.cc
+    encrypted_files.cc
+    file_cipher.cc
+    keyring.cc
+    stray_headers.cc
   DEPS base codec env
   LIBS OpenSSL::Crypto)
 

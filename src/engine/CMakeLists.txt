@@ -9,14 +9,34 @@ endif()
 
 rutile_library(engine
   SOURCES
-    delete_range.cc kv_engine.cc
-    memory/damaged_engine.cc memory/image.cc memory/memory_engine.cc memory/memory_table.cc
+    delete_range.cc
+    kv_engine.cc
+    lost_ranges.cc
+    memory/damaged_engine.cc
+    memory/image.cc
+    memory/memory_engine.cc
+    memory/memory_table.cc
     memory/sorted_map.cc
-    rocks/block_cache.cc rocks/rocks_encryption.cc
-    rocks/rocks_batch.cc rocks/rocks_borders.cc rocks/rocks_damage.cc rocks/rocks_engine.cc rocks/rocks_filter.cc rocks/rocks_health.cc
-    rocks/rocks_listener.cc rocks/rocks_log.cc rocks/rocks_old_ranges.cc rocks/rocks_orphans.cc rocks/rocks_read.cc
-    rocks/rocks_settings.cc rocks/rocks_space.cc rocks/rocks_status.cc rocks/rocks_tables.cc
-    lost_ranges.cc range_guard.cc rocks/rocks_meta_copies.cc rocks/rocks_sst_dropper.cc
+    range_guard.cc
+    rocks/block_cache.cc
+    rocks/damage/rocks_damage.cc
+    rocks/damage/rocks_health.cc
+    rocks/damage/rocks_meta_copies.cc
+    rocks/damage/rocks_orphans.cc
+    rocks/damage/rocks_sst_dropper.cc
+    rocks/rocks_batch.cc
+    rocks/rocks_boundaries.cc
+    rocks/rocks_compaction_filter.cc
+    rocks/rocks_encryption.cc
+    rocks/rocks_engine.cc
+    rocks/rocks_listener.cc
+    rocks/rocks_log.cc
+    rocks/rocks_old_ranges.cc
+    rocks/rocks_read.cc
+    rocks/rocks_settings.cc
+    rocks/rocks_space.cc
+    rocks/rocks_sst_writer.cc
+    rocks/rocks_status.cc
   DEPS base codec env crypto
   LIBS ${rocksdb})
 
@@ -28,9 +48,15 @@ rutile_library(engine_testing
 
 rutile_test(engine
   SOURCES
-    contract_test.cc contract_random_test.cc
-    memory/memory_crash_test.cc memory/memory_engine_test.cc
-    delete_range_test.cc rocks/rocks_borders_test.cc rocks/rocks_damage_test.cc rocks/rocks_engine_test.cc rocks/rocks_space_test.cc
+    contract_random_test.cc
+    contract_test.cc
+    delete_range_test.cc
     lost_ranges_test.cc
+    memory/memory_crash_test.cc
+    memory/memory_engine_test.cc
+    rocks/damage/rocks_damage_test.cc
+    rocks/rocks_boundaries_test.cc
+    rocks/rocks_engine_test.cc
+    rocks/rocks_space_test.cc
   DEPS engine engine_testing
   LIBS ${rocksdb})

@@ -3,7 +3,7 @@
 #include <memory>
 #include <utility>
 
-#include "base/buggify.h"
+#include "base/diagnostics/buggify.h"
 
 namespace rutile::engine {
 namespace {

@@ -1,14 +1,38 @@
 rutile_library(env
-  SOURCES env.cc
-          posix/control_groups.cc posix/event_loop.cc posix/file_limit.cc posix/memory_limit.cc posix/posix_clock.cc posix/posix_files.cc
-          posix/processor_limit.cc posix/strand_pool.cc posix/thread_executor.cc posix/thread_priority.cc
-          sim/machine.cc sim/sim_clock.cc sim/sim_executor.cc sim/sim_files.cc sim/sim_inode.cc
-          sim/sim_log.cc sim/sim_network.cc sim/world.cc
+  SOURCES
+    env.cc
+    posix/cgroups.cc
+    posix/cpu_limit.cc
+    posix/event_loop.cc
+    posix/file_limit.cc
+    posix/memory_limit.cc
+    posix/posix_clock.cc
+    posix/posix_files.cc
+    posix/strand_pool.cc
+    posix/thread_executor.cc
+    posix/thread_priority.cc
+    sim/machine.cc
+    sim/sim_clock.cc
+    sim/sim_executor.cc
+    sim/sim_files.cc
+    sim/sim_inode.cc
+    sim/sim_log.cc
+    sim/sim_network.cc
+    sim/world.cc
   DEPS base)
 rutile_install(env IN client CLIENT env.h)
 
 rutile_test(env
-  SOURCES executor_contract_test.cc file_contract_test.cc
-          posix/event_loop_test.cc posix/file_limit_test.cc posix/memory_limit_test.cc posix/posix_files_test.cc
-          posix/posix_clock_test.cc posix/processor_limit_test.cc posix/threads_test.cc sim/sim_files_test.cc sim/world_test.cc
+  SOURCES
+    executor_contract_test.cc
+    file_contract_test.cc
+    posix/cpu_limit_test.cc
+    posix/event_loop_test.cc
+    posix/file_limit_test.cc
+    posix/memory_limit_test.cc
+    posix/posix_clock_test.cc
+    posix/posix_files_test.cc
+    posix/threads_test.cc
+    sim/sim_files_test.cc
+    sim/world_test.cc
   DEPS base env)

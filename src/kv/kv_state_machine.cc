@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "codec/keys.h"
-#include "kv/raw_value.h"
+#include "kv/raw/raw_value.h"
 
 namespace rutile::kv {
 

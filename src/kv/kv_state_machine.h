@@ -5,8 +5,8 @@
 #include <vector>
 
 #include "kv/region_marks.h"
-#include "store/region.h"
-#include "store/state_machine.h"
+#include "store/apply/state_machine.h"
+#include "store/region/region.h"
 
 namespace rutile::kv {
 

@@ -1,8 +1,8 @@
-#include "store/marks_cache.h"
+#include "store/apply/marks_cache.h"
 
 #include <gtest/gtest.h>
 
-#include "kv/safe_point.h"
+#include "kv/gc/safe_point.h"
 #include "kv/testing/txn_stores.h"
 
 namespace rutile::kv {

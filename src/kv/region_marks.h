@@ -7,7 +7,7 @@
 
 #include "base/status.h"
 #include "mvcc/types.h"
-#include "store/region_error.h"
+#include "store/region/region_error.h"
 
 namespace rutile::kv {
 

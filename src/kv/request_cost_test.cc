@@ -9,8 +9,8 @@
 #include <string>
 #include <vector>
 
-#include "kv/metered_snapshot.h"
 #include "kv/testing/txn_stores.h"
+#include "kv/txn/metered_snapshot.h"
 
 namespace rutile::kv {
 namespace {

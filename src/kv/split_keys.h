@@ -8,7 +8,7 @@
 
 #include "base/status.h"
 #include "engine/kv_engine.h"
-#include "store/region.h"
+#include "store/region/region.h"
 
 namespace rutile::kv {
 

@@ -1,10 +1,28 @@
 rutile_library(mvcc
-  SOURCES backward_scanner.cc changed_keys.cc garbage.cc garbage_sieve.cc inspect.cc keys.cc lock_scan.cc ranges_reader.cc
-          reader.cc records.cc scanner.cc value_cursor.cc duplicates.cc
+  SOURCES
+    backward_scanner.cc
+    changed_keys.cc
+    duplicates.cc
+    gc.cc
+    gc_sieve.cc
+    inspect.cc
+    keys.cc
+    lock_scan.cc
+    ranges_reader.cc
+    reader.cc
+    records.cc
+    scanner.cc
+    value_cursor.cc
   DEPS base codec engine)
 
 rutile_test(mvcc
-  SOURCES changed_keys_test.cc garbage_test.cc mvcc_test.cc ranges_reader_test.cc records_test.cc value_cursor_test.cc
-          duplicates_test.cc
+  SOURCES
+    changed_keys_test.cc
+    duplicates_test.cc
+    gc_test.cc
+    mvcc_test.cc
+    ranges_reader_test.cc
+    records_test.cc
+    value_cursor_test.cc
   DEPS mvcc engine_testing testing
   LIBS fmt::fmt)

@@ -9,9 +9,9 @@
 #include <vector>
 
 #include "base/json.h"
-#include "node/health_json.h"
-#include "node/load_watch.h"
-#include "node/stuck_operations.h"
+#include "node/health/health_json.h"
+#include "schedule/balance/stuck_operations.h"
+#include "schedule/load/load_monitor.h"
 
 namespace rutile::node {
 namespace {

@@ -4,9 +4,9 @@
 #include <vector>
 
 #include "base/time.h"
-#include "node/drawn_cluster.h"
-#include "node/health.h"
+#include "node/health/health.h"
 #include "placement/placement.h"
+#include "schedule/balance/cluster_view_builder.h"
 
 namespace rutile::node {
 

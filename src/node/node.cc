@@ -3,14 +3,14 @@
 #include <utility>
 
 #include "kv/kv_state_machine.h"
-#include "kv/lock_handover.h"
+#include "kv/lock/lock_handover.h"
+#include "node/bootstrap/engine_reset.h"
 #include "node/cluster_json.h"
-#include "node/engine_reset.h"
-#include "node/health_json.h"
-#include "node/health_monitor.h"
+#include "node/health/health_json.h"
+#include "node/health/health_monitor.h"
 #include "node/status_json.h"
-#include "placement/keyspace_gc.h"
-#include "store/disk_monitor.h"
+#include "placement/keyspace/keyspace_gc.h"
+#include "store/disk/disk_monitor.h"
 
 namespace rutile::node {
 

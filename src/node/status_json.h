@@ -6,12 +6,12 @@
 #include <vector>
 
 #include "base/time.h"
-#include "kv/garbage_collector.h"
-#include "node/hot_ranges.h"
-#include "node/identity.h"
+#include "kv/gc/gc_worker.h"
+#include "node/bootstrap/identity.h"
 #include "placement/placement.h"
-#include "store/disk_guard.h"
-#include "store/replica.h"
+#include "schedule/load/hot_ranges.h"
+#include "store/disk/disk_guard.h"
+#include "store/replica/replica.h"
 
 namespace rutile::node {
 

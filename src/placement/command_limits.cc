@@ -6,8 +6,8 @@
 #include <variant>
 #include <vector>
 
-#include "placement/value_apply.h"
-#include "placement/value_budget.h"
+#include "placement/etcd/apply.h"
+#include "placement/etcd/budget.h"
 
 namespace rutile::placement {
 namespace {

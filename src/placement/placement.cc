@@ -4,12 +4,12 @@
 #include <iterator>
 #include <utility>
 
-#include "base/buggify.h"
+#include "base/diagnostics/buggify.h"
+#include "base/diagnostics/probe.h"
 #include "base/exceptions.h"
-#include "base/probe.h"
 #include "codec/integers.h"
-#include "placement/picture.h"
-#include "store/disk_monitor.h"
+#include "placement/cluster/cluster_view.h"
+#include "store/disk/disk_monitor.h"
 #include "store/peer_message.h"
 
 namespace rutile::placement {

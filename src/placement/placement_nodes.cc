@@ -4,9 +4,9 @@
 #include <map>
 #include <utility>
 
-#include "placement/picture.h"
+#include "placement/cluster/cluster_view.h"
+#include "placement/cluster/replacement.h"
 #include "placement/placement.h"
-#include "placement/replacement.h"
 
 namespace rutile::placement {
 

@@ -6,7 +6,7 @@
 
 #include "codec/integers.h"
 #include "codec/keys.h"
-#include "placement/value_apply.h"
+#include "placement/etcd/apply.h"
 
 namespace rutile::placement {
 namespace {

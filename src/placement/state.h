@@ -14,13 +14,13 @@
 #include "base/ids.h"
 #include "base/mutex.h"
 #include "base/status.h"
-#include "placement/cluster_version.h"
-#include "placement/keyspace.h"
-#include "placement/picture.h"
+#include "placement/cluster/cluster_version.h"
+#include "placement/cluster/cluster_view.h"
+#include "placement/etcd/commands.h"
+#include "placement/etcd/values.h"
+#include "placement/keyspace/keyspace.h"
 #include "placement/settings.h"
-#include "placement/value_commands.h"
-#include "placement/values.h"
-#include "store/state_machine.h"
+#include "store/apply/state_machine.h"
 
 namespace rutile::placement {
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/probe.h"
+#include "base/diagnostics/probe.h"
 #include "raft/raft_core.h"
 
 namespace rutile::raft {

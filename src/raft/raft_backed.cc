@@ -4,7 +4,7 @@
 // heartbeats are left with their other jobs: to repair, to carry reads, and to tell the commit
 // index when no append does. A leader that merely replicates has none of these.
 
-#include "base/probe.h"
+#include "base/diagnostics/probe.h"
 #include "raft/raft_core.h"
 
 namespace rutile::raft {

@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/buggify.h"
 #include "base/check.h"
-#include "base/probe.h"
+#include "base/diagnostics/buggify.h"
+#include "base/diagnostics/probe.h"
 
 namespace rutile::raft {
 namespace {

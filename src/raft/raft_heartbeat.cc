@@ -4,7 +4,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/probe.h"
+#include "base/diagnostics/probe.h"
 #include "raft/quorum.h"
 #include "raft/raft_core.h"
 

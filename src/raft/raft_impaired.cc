@@ -16,7 +16,7 @@
 // what the peer has, says too much, and is set right by the next rejection. For that it asks again
 // with each beat, whatever it believes, for as long as the peer says that it is impaired.
 
-#include "base/probe.h"
+#include "base/diagnostics/probe.h"
 #include "raft/raft_core.h"
 
 namespace rutile::raft {

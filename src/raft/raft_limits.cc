@@ -13,7 +13,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/probe.h"
+#include "base/diagnostics/probe.h"
 #include "raft/raft_core.h"
 
 namespace rutile::raft {

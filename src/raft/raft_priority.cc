@@ -10,7 +10,7 @@
 
 #include <algorithm>
 
-#include "base/probe.h"
+#include "base/diagnostics/probe.h"
 #include "raft/raft_core.h"
 
 namespace rutile::raft {

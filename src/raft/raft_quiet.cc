@@ -17,7 +17,7 @@
 
 #include <algorithm>
 
-#include "base/probe.h"
+#include "base/diagnostics/probe.h"
 #include "raft/quorum.h"
 #include "raft/raft_core.h"
 

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "base/probe.h"
+#include "base/diagnostics/probe.h"
 #include "raft/quorum.h"
 #include "raft/raft_core.h"
 

@@ -2,7 +2,7 @@
 #include <utility>
 
 #include "base/check.h"
-#include "base/probe.h"
+#include "base/diagnostics/probe.h"
 #include "raft/raft_core.h"
 
 namespace rutile::raft {

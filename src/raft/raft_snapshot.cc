@@ -5,7 +5,7 @@
 #include <utility>
 #include <vector>
 
-#include "base/probe.h"
+#include "base/diagnostics/probe.h"
 #include "raft/raft_core.h"
 
 namespace rutile::raft {

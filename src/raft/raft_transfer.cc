@@ -4,7 +4,7 @@
 // may arrive at any time later. So the lease ends when a transfer begins, comes back (with a new
 // round) if it is given up before the order was sent, and not in this term once it was.
 
-#include "base/probe.h"
+#include "base/diagnostics/probe.h"
 #include "raft/raft_core.h"
 
 namespace rutile::raft {

@@ -4,8 +4,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/buggify.h"
-#include "base/probe.h"
+#include "base/diagnostics/buggify.h"
+#include "base/diagnostics/probe.h"
 #include "raft/quorum.h"
 #include "raft/raft_core.h"
 

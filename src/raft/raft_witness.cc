@@ -23,7 +23,7 @@
 
 #include <algorithm>
 
-#include "base/probe.h"
+#include "base/diagnostics/probe.h"
 #include "raft/quorum.h"
 #include "raft/raft_core.h"
 #include "raft/witness.h"

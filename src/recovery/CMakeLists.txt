@@ -1,7 +1,19 @@
 rutile_library(recovery
-  SOURCES plan.cc recovery.cc report.cc roster.cc service.cc steps.cc survey.cc survivors.cc
+  SOURCES
+    plan.cc
+    recovery.cc
+    report.cc
+    roster.cc
+    service.cc
+    steps.cc
+    survey.cc
+    survivors.cc
   DEPS base codec raft store placement client node proto rpc_services)
 
 rutile_test(recovery
-  SOURCES plan_test.cc range_map_test.cc report_test.cc roster_test.cc
+  SOURCES
+    plan_test.cc
+    range_map_test.cc
+    report_test.cc
+    roster_test.cc
   DEPS base codec store recovery)

@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "recovery/range_map.h"
-#include "store/merge.h"
+#include "store/admin/merge.h"
 
 namespace rutile::recovery {
 namespace {

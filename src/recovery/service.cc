@@ -11,7 +11,7 @@
 
 #include "proto/rutile/recovery.pb.h"
 #include "recovery/survey.h"
-#include "store/salvage.h"
+#include "store/repair/unsafe_recovery.h"
 
 namespace rutile::recovery {
 namespace {

@@ -11,8 +11,8 @@
 #include "base/key_range.h"
 #include "base/status.h"
 #include "base/time.h"
-#include "store/region.h"
-#include "store/tombstone.h"
+#include "store/region/region.h"
+#include "store/region/tombstone.h"
 
 namespace rutile::recovery {
 

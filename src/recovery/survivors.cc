@@ -5,7 +5,7 @@
 #include <set>
 #include <utility>
 
-#include "client/placement_calls.h"
+#include "client/routing/placement_calls.h"
 #include "recovery/service.h"
 
 namespace rutile::recovery {

@@ -1,11 +1,11 @@
 // What stores write to disk and to each other: round trips, golden bytes, and every truncation.
 
 #include "base/random.h"
-#include "kv/raw_value.h"
-#include "store/apply_queue.h"
-#include "store/command.h"
+#include "kv/raw/raw_value.h"
+#include "store/apply/apply_queue.h"
+#include "store/apply/command.h"
 #include "store/peer_message.h"
-#include "store/region.h"
+#include "store/region/region.h"
 
 namespace rutile::store {
 namespace {

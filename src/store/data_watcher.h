@@ -1,7 +1,7 @@
 #pragma once
 
 #include "base/ids.h"
-#include "store/region.h"
+#include "store/region/region.h"
 
 namespace rutile::store {
 

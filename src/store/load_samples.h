@@ -10,7 +10,7 @@
 #include "base/mutex.h"
 #include "base/random.h"
 #include "base/time.h"
-#include "store/command.h"
+#include "store/apply/command.h"
 
 namespace rutile::store {
 

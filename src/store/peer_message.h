@@ -8,9 +8,9 @@
 #include "base/ids.h"
 #include "base/status.h"
 #include "raft/types.h"
-#include "store/log_memory.h"
-#include "store/node_beat.h"
-#include "store/region.h"
+#include "store/liveness/store_heartbeat.h"
+#include "store/log/log_memory.h"
+#include "store/region/region.h"
 
 namespace rutile::store {
 

@@ -3,11 +3,11 @@
 #include <memory>
 #include <optional>
 
+#include "base/diagnostics/request_trace.h"
 #include "base/ids.h"
-#include "base/request_trace.h"
 #include "base/time.h"
 #include "store/priority.h"
-#include "store/region.h"
+#include "store/region/region.h"
 
 namespace rutile::store {
 

@@ -3,11 +3,11 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/buggify.h"
+#include "base/diagnostics/buggify.h"
+#include "base/diagnostics/probe.h"
 #include "base/exceptions.h"
-#include "base/probe.h"
-#include "store/disk_monitor.h"
-#include "store/salvage.h"
+#include "store/disk/disk_monitor.h"
+#include "store/repair/unsafe_recovery.h"
 
 namespace rutile::store {
 namespace {

@@ -12,22 +12,22 @@
 #include <vector>
 
 #include "base/mutex.h"
-#include "store/damage_repair.h"
 #include "store/load_samples.h"
-#include "store/log_repair.h"
-#include "store/long_reads.h"
-#include "store/newcomer.h"
-#include "store/read_admission.h"
-#include "store/read_view.h"
-#include "store/region_map.h"
-#include "store/replica.h"
+#include "store/read/long_reads.h"
+#include "store/read/read_admission.h"
+#include "store/read/read_view.h"
+#include "store/region/region_map.h"
+#include "store/region/tombstone.h"
+#include "store/repair/damage_repair.h"
+#include "store/repair/log_repair.h"
+#include "store/replica/replica.h"
 #include "store/request_header.h"
-#include "store/snapshot_receiver.h"
-#include "store/snapshot_sender.h"
+#include "store/snapshot/snapshot_receiver.h"
+#include "store/snapshot/snapshot_sender.h"
+#include "store/store_deps.h"
 #include "store/store_observer.h"
-#include "store/store_parts.h"
 #include "store/store_watcher.h"
-#include "store/tombstone.h"
+#include "store/uninitialized_peer.h"
 #include "wal/log_streams.h"
 
 namespace rutile::store {
@@ -109,7 +109,7 @@ class Store final : private Replica::Host {
   Region WhatIsKnown(RegionId region) const;
   void TakeNews(Region region);  // That was applied somewhere: its replica here may have to go.
   void TransferLeadership(RegionId region, PeerId to);
-  class Salvage;  // Recovery from the loss of a majority: see salvage.h.
+  class Salvage;  // Recovery from the loss of a majority: see unsafe_recovery.h.
   Salvage& salvage() { return *salvage_; }
   // Changes who has replicas of a region: all of `steps` or none (see PlanChange). Ids of
   // new peers are fresh ones of placement. `done` runs on an executor of the store, or at once.
@@ -171,7 +171,7 @@ class Store final : private Replica::Host {
   void CleanLog(RegionId region, PeerId self, Task done);
   void FinishDestruction(RegionId region, const Ending& ending);
 
-  // --- store_newcomers.cc: peers whose data are not here.
+  // --- store_uninitialized_peers.cc: peers whose data are not here.
   void Welcome(StoreId from, RaftEnvelope envelope);
   void LearnOfNewcomer(MembershipNews news);
   void LookAfterNewcomers();

@@ -13,10 +13,10 @@
 #include <set>
 #include <utility>
 
-#include "base/probe.h"
+#include "base/diagnostics/probe.h"
 #include "codec/keys.h"
 #include "engine/delete_range.h"
-#include "store/salvage.h"
+#include "store/repair/unsafe_recovery.h"
 #include "store/store.h"
 
 namespace rutile::store {

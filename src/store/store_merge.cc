@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "base/probe.h"
+#include "base/diagnostics/probe.h"
 #include "store/store.h"
 
 namespace rutile::store {

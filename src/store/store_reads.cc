@@ -2,9 +2,9 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/buggify.h"
+#include "base/diagnostics/buggify.h"
+#include "base/diagnostics/probe.h"
 #include "base/exceptions.h"
-#include "base/probe.h"
 #include "store/store.h"
 
 namespace rutile::store {

@@ -4,12 +4,12 @@
 #include <set>
 #include <utility>
 
-#include "base/probe.h"
+#include "base/diagnostics/probe.h"
 #include "codec/keys.h"
-#include "store/apply_queue.h"
-#include "store/log_repair.h"
-#include "store/snapshot_file.h"
-#include "store/split.h"
+#include "store/admin/split.h"
+#include "store/apply/apply_queue.h"
+#include "store/repair/log_repair.h"
+#include "store/snapshot/snapshot_file.h"
 #include "store/store.h"
 
 namespace rutile::store {

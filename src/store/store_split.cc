@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "base/check.h"
-#include "base/probe.h"
+#include "base/diagnostics/probe.h"
 #include "store/store.h"
 
 namespace rutile::store {

@@ -10,7 +10,7 @@
 
 #include "base/ids.h"
 #include "base/time.h"
-#include "txn/outcome.h"
+#include "txn/actions/outcome.h"
 
 namespace rutile::txn {
 

@@ -3,9 +3,9 @@
 #include <iterator>
 #include <utility>
 
-#include "base/buggify.h"
-#include "base/probe.h"
-#include "wal/read_piece.h"
+#include "base/diagnostics/buggify.h"
+#include "base/diagnostics/probe.h"
+#include "wal/format/read_piece.h"
 #include "wal/wal_impl.h"
 
 namespace rutile::wal {

@@ -1,4 +1,4 @@
-#include "wal/recovery.h"
+#include "wal/recovery/recovery.h"
 #include "wal/testing/rig.h"
 #include "wal/wal.h"
 

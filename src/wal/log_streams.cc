@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "base/check.h"
-#include "base/probe.h"
+#include "base/diagnostics/probe.h"
 #include "wal/region_copy.h"
 
 namespace rutile::wal {

@@ -4,7 +4,7 @@
 #include <memory>
 #include <utility>
 
-#include "wal/recovery.h"
+#include "wal/recovery/recovery.h"
 
 namespace rutile::wal {
 

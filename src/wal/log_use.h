@@ -9,7 +9,7 @@
 #include "base/ids.h"
 #include "base/status.h"
 #include "env/env.h"
-#include "wal/segment_scan.h"
+#include "wal/recovery/segment_scan.h"
 #include "wal/wal.h"
 
 namespace rutile::wal {

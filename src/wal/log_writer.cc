@@ -4,9 +4,9 @@
 #include <optional>
 #include <utility>
 
-#include "base/buggify.h"
+#include "base/diagnostics/buggify.h"
+#include "base/diagnostics/probe.h"
 #include "base/mutex.h"
-#include "base/probe.h"
 #include "wal/wal.h"
 
 namespace rutile::wal {

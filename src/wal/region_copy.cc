@@ -8,9 +8,9 @@
 
 #include "codec/crc32c.h"
 #include "codec/integers.h"
-#include "wal/entry_block.h"
-#include "wal/read_piece.h"
-#include "wal/recovery.h"
+#include "wal/format/entry_block.h"
+#include "wal/format/read_piece.h"
+#include "wal/recovery/recovery.h"
 
 namespace rutile::wal {
 namespace {

@@ -11,7 +11,7 @@
 #include "base/ids.h"
 #include "base/small_vector.h"
 #include "base/status.h"
-#include "wal/format.h"
+#include "wal/format/format.h"
 #include "wal/wal.h"
 
 namespace rutile::wal {

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "wal/recovery.h"
+#include "wal/recovery/recovery.h"
 #include "wal/wal_impl.h"
 
 namespace rutile::wal {

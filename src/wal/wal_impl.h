@@ -10,9 +10,9 @@
 #include "base/mutex.h"
 #include "base/small_vector.h"
 #include "env/env.h"
-#include "wal/recovery.h"
+#include "wal/format/segment_files.h"
+#include "wal/recovery/recovery.h"
 #include "wal/region_index.h"
-#include "wal/segment_files.h"
 #include "wal/wal.h"
 
 namespace rutile::wal {

@@ -1,6 +1,6 @@
 #include "wal/wal.h"
 
-#include "wal/format.h"
+#include "wal/format/format.h"
 #include "wal/testing/rig.h"
 
 namespace rutile::wal {

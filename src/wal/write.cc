@@ -2,11 +2,11 @@
 #include <string_view>
 #include <utility>
 
-#include "base/buggify.h"
-#include "base/probe.h"
+#include "base/diagnostics/buggify.h"
+#include "base/diagnostics/probe.h"
 #include "codec/crc32c.h"
 #include "codec/integers.h"
-#include "wal/entry_block.h"
+#include "wal/format/entry_block.h"
 #include "wal/wal_impl.h"
 
 namespace rutile::wal {

@@ -28,8 +28,8 @@
 #include "base/random.h"
 #include "env/posix/posix_clock.h"
 #include "proto/kvrpcpb.pb.h"
-#include "sim/linearizability.h"
-#include "store/region.h"
+#include "sim/checkers/linearizability.h"
+#include "store/region/region.h"
 #include "tests/chaos/target.h"
 
 namespace rutile {

@@ -8,8 +8,8 @@
 #include "codec/api_version.h"
 #include "codec/memcomparable.h"
 #include "proto/pdpb.pb.h"
-#include "rpc/wire/h2_channel.h"
-#include "rpc/wire/tls.h"
+#include "transport/h2/h2_channel.h"
+#include "transport/h2/tls.h"
 
 namespace rutile {
 namespace {

@@ -6,7 +6,7 @@
 
 #include "proto/kvrpcpb.pb.h"
 #include "proto/metapb.pb.h"
-#include "rpc/seam/channel.h"
+#include "transport/channel.h"
 
 namespace rutile {
 

@@ -40,7 +40,7 @@ set split-interval-us=0
 3.0 pause n2 for 0.5
 '''
 CURSORS = ('base', 'applied', 'applying', 'committed', 'durable', 'submitted', 'last')
-PLACES = dict(zip(CURSORS, (4, 6, 7, 8, 9, 10, 11)))  # In a state, as sim/page.cc writes it.
+PLACES = dict(zip(CURSORS, (4, 6, 7, 8, 9, 10, 11)))  # In a state, as sim/report/page.cc writes it.
 # All cursors that the page shows, by node; of one that is down null.
 SHOWN = '''return [...document.querySelectorAll('#tails tr.node')].map((row) => {
   const line = document.querySelector(`[data-cursors-of="${row.dataset.node}"]`);

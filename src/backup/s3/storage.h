@@ -3,9 +3,9 @@
 #include <memory>
 #include <string>
 
+#include "backup/repository/storage.h"
 #include "backup/s3/options.h"
 #include "backup/s3/system.h"
-#include "backup/storage.h"
 #include "base/status.h"
 
 namespace rutile::backup::s3 {

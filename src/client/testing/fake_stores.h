@@ -15,7 +15,7 @@
 
 #include "base/status.h"
 #include "client/channel.h"
-#include "client/connections.h"
+#include "client/routing/connections.h"
 #include "client/testing/strict_placement.h"
 #include "codec/memcomparable.h"
 #include "proto/errorpb.pb.h"

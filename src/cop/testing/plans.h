@@ -7,8 +7,8 @@
 #include <vector>
 
 #include "codec/integers.h"
-#include "cop/datum.h"
-#include "cop/decimal_formats.h"
+#include "cop/codec/datum.h"
+#include "cop/codec/decimal_formats.h"
 #include "cop/job.h"
 #include "proto/tipb.pb.h"
 

@@ -4,8 +4,8 @@
 #include <set>
 #include <utility>
 
-#include "base/buggify.h"
 #include "base/check.h"
+#include "base/diagnostics/buggify.h"
 #include "base/mutex.h"
 #include "engine/memory/image.h"
 #include "engine/memory/memory_table.h"

@@ -11,20 +11,20 @@
 
 #include "base/check.h"
 #include "engine/lost_ranges.h"
+#include "engine/rocks/damage/rocks_damage.h"
+#include "engine/rocks/damage/rocks_health.h"
+#include "engine/rocks/damage/rocks_meta_copies.h"
+#include "engine/rocks/damage/rocks_sst_dropper.h"
 #include "engine/rocks/rocks_batch.h"
-#include "engine/rocks/rocks_borders.h"
-#include "engine/rocks/rocks_damage.h"
-#include "engine/rocks/rocks_filter.h"
-#include "engine/rocks/rocks_health.h"
+#include "engine/rocks/rocks_boundaries.h"
+#include "engine/rocks/rocks_compaction_filter.h"
 #include "engine/rocks/rocks_listener.h"
-#include "engine/rocks/rocks_meta_copies.h"
 #include "engine/rocks/rocks_old_ranges.h"
 #include "engine/rocks/rocks_read.h"
 #include "engine/rocks/rocks_settings.h"
 #include "engine/rocks/rocks_space.h"
-#include "engine/rocks/rocks_sst_dropper.h"
+#include "engine/rocks/rocks_sst_writer.h"
 #include "engine/rocks/rocks_status.h"
-#include "engine/rocks/rocks_tables.h"
 
 namespace rutile::engine {
 namespace {

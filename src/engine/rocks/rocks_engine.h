@@ -6,7 +6,7 @@
 #include <memory>
 #include <string>
 
-#include "base/log.h"
+#include "base/diagnostics/log.h"
 #include "base/status.h"
 #include "engine/kv_engine.h"
 #include "engine/rocks/block_cache.h"

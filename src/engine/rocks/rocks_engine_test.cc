@@ -15,7 +15,7 @@
 #include <cstdlib>
 #include <thread>
 
-#include "engine/rocks/rocks_health.h"
+#include "engine/rocks/damage/rocks_health.h"
 #include "engine/testing/engines.h"
 #include "engine/testing/model.h"
 

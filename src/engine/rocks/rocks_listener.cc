@@ -5,9 +5,9 @@
 
 #include <utility>
 
-#include "engine/rocks/rocks_damage.h"
-#include "engine/rocks/rocks_health.h"
-#include "engine/rocks/rocks_meta_copies.h"
+#include "engine/rocks/damage/rocks_damage.h"
+#include "engine/rocks/damage/rocks_health.h"
+#include "engine/rocks/damage/rocks_meta_copies.h"
 #include "engine/rocks/rocks_space.h"
 #include "engine/rocks/rocks_status.h"
 #include "env/posix/thread_priority.h"

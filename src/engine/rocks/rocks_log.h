@@ -2,7 +2,7 @@
 
 #include <memory>
 
-#include "base/log.h"
+#include "base/diagnostics/log.h"
 
 namespace rocksdb {
 class Logger;

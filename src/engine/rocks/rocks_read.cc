@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "base/check.h"
-#include "engine/rocks/rocks_damage.h"
+#include "engine/rocks/damage/rocks_damage.h"
 #include "engine/rocks/rocks_old_ranges.h"
 #include "engine/rocks/rocks_status.h"
 

@@ -13,9 +13,9 @@
 #include <fstream>
 #include <thread>
 
+#include "engine/rocks/damage/rocks_orphans.h"
 #include "engine/rocks/rocks_engine.h"
 #include "engine/rocks/rocks_log.h"
-#include "engine/rocks/rocks_orphans.h"
 #include "engine/rocks/rocks_status.h"
 #include "engine/testing/engines.h"
 

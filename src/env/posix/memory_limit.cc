@@ -6,7 +6,7 @@
 #include <algorithm>
 #include <fstream>
 
-#include "env/posix/control_groups.h"
+#include "env/posix/cgroups.h"
 
 namespace rutile::posix {
 

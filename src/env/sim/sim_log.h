@@ -5,8 +5,8 @@
 #include <string>
 #include <string_view>
 
+#include "base/diagnostics/log.h"
 #include "base/ids.h"
-#include "base/log.h"
 #include "env/sim/world.h"
 
 namespace rutile::sim {

@@ -9,7 +9,7 @@
 #include <variant>
 #include <vector>
 
-#include "kv/raw_kv.h"
+#include "kv/raw/raw_kv.h"
 #include "store/testing/simulated_stores.h"
 
 namespace rutile::kv::testing {

@@ -16,7 +16,7 @@
 
 #include "base/random.h"
 #include "codec/memcomparable.h"
-#include "kv/txn_kv.h"
+#include "kv/txn/txn_kv.h"
 #include "mvcc/keys.h"
 #include "mvcc/records.h"
 #include "store/testing/simulated_stores.h"

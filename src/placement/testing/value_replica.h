@@ -11,9 +11,9 @@
 
 #include "codec/keys.h"
 #include "engine/kv_engine.h"
-#include "placement/value_apply.h"
-#include "placement/value_commands.h"
-#include "placement/values.h"
+#include "placement/etcd/apply.h"
+#include "placement/etcd/commands.h"
+#include "placement/etcd/values.h"
 
 namespace rutile::placement {
 

@@ -7,7 +7,7 @@
 #include <string_view>
 #include <utility>
 
-#include "rpc/wire/inflater.h"
+#include "transport/h2/inflater.h"
 
 namespace rutile::rpc {
 namespace {

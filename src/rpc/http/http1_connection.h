@@ -11,7 +11,7 @@
 #include "base/task.h"
 #include "env/posix/event_loop.h"
 #include "rpc/http/http1_codec.h"
-#include "rpc/wire/accepted_socket.h"
+#include "transport/h2/accepted_socket.h"
 
 namespace rutile::rpc {
 

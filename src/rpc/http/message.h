@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "base/status.h"
-#include "rpc/wire/metadata.h"
+#include "transport/h2/metadata.h"
 
 namespace rutile::rpc {
 

@@ -12,7 +12,7 @@
 #include "rpc/http/message.h"
 #include "rpc/http/router.h"
 #include "rpc/http/worker_pool.h"
-#include "rpc/wire/accepted_socket.h"
+#include "transport/h2/accepted_socket.h"
 
 namespace rutile::rpc {
 

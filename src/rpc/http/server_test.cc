@@ -15,7 +15,7 @@
 #include <vector>
 
 #include "rpc/http/testing.h"
-#include "rpc/wire/inflater.h"
+#include "transport/h2/inflater.h"
 
 namespace rutile::rpc {
 namespace {

@@ -4,8 +4,8 @@
 #include <vector>
 
 #include "placement/state.h"
-#include "store/region.h"
-#include "store/region_error.h"
+#include "store/region/region.h"
+#include "store/region/region_error.h"
 #include "store/store.h"
 
 namespace errorpb {

@@ -12,7 +12,7 @@
 #include "base/status.h"
 #include "base/task.h"
 #include "base/time.h"
-#include "rpc/seam/stream.h"
+#include "transport/stream.h"
 
 namespace rutile::rpc {
 

@@ -4,11 +4,11 @@
 #include <string>
 #include <string_view>
 
-#include "base/line_limit.h"
+#include "base/diagnostics/line_limit.h"
+#include "base/diagnostics/log.h"
+#include "base/diagnostics/metrics.h"
+#include "base/diagnostics/request_trace.h"
 #include "base/live.h"
-#include "base/log.h"
-#include "base/metrics.h"
-#include "base/request_trace.h"
 #include "env/env.h"
 
 namespace rutile::rpc {

@@ -7,8 +7,8 @@
 #include <string_view>
 #include <vector>
 
-#include "base/log.h"
-#include "base/metrics.h"
+#include "base/diagnostics/log.h"
+#include "base/diagnostics/metrics.h"
 #include "base/mutex.h"
 
 namespace rutile::rpc {

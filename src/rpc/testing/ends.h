@@ -6,9 +6,9 @@
 #include <string>
 #include <utility>
 
-#include "rpc/testing.h"
 #include "rpc/testing/grpc_channel.h"
 #include "rpc/testing/grpc_server.h"
+#include "rpc/testing/server_testing.h"
 
 namespace rutile::rpc {
 

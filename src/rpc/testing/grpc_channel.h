@@ -3,7 +3,7 @@
 #include <memory>
 #include <string>
 
-#include "rpc/seam/channel.h"
+#include "transport/channel.h"
 
 namespace rutile::rpc {
 

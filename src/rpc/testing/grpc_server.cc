@@ -25,7 +25,7 @@
 #include "rpc/testing/completion_queue.h"
 #include "rpc/testing/grpc_wire.h"
 #include "rpc/testing/send_queue.h"
-#include "rpc/wire/listen_address.h"
+#include "transport/h2/listen_address.h"
 
 namespace rutile::rpc {
 

@@ -3,7 +3,7 @@
 #include <memory>
 
 #include "base/status.h"
-#include "rpc/server.h"
+#include "rpc/server/server.h"
 #include "rpc/services/methods.h"
 
 namespace rutile::rpc {

@@ -16,9 +16,9 @@
 
 #include "base/check.h"
 #include "proto/kvrpcpb.pb.h"
-#include "rpc/server.h"
-#include "rpc/testing.h"
-#include "rpc/wire/grpc_framing.h"
+#include "rpc/server/server.h"
+#include "rpc/testing/server_testing.h"
+#include "transport/h2/grpc_framing.h"
 
 namespace rutile::rpc {
 

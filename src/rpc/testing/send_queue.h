@@ -7,7 +7,7 @@
 
 #include "base/mutex.h"
 #include "base/status.h"
-#include "rpc/seam/stream.h"
+#include "transport/stream.h"
 
 namespace grpc {
 class ByteBuffer;

@@ -11,14 +11,14 @@
 #include <utility>
 #include <vector>
 
-#include "base/log.h"
+#include "base/diagnostics/log.h"
 #include "engine/memory/damaged_engine.h"
 #include "engine/memory/memory_engine.h"
 #include "env/sim/machine.h"
 #include "env/sim/sim_log.h"
 #include "env/sim/sim_network.h"
 #include "env/sim/world.h"
-#include "kv/garbage_filter.h"
+#include "kv/gc/compaction_filter.h"
 #include "kv/kv_state_machine.h"
 #include "store/store.h"
 #include "wal/wal.h"

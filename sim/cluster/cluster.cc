@@ -1,0 +1,252 @@
+#include "sim/cluster/cluster.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/check.h"
+#include "engine/memory/memory_engine.h"
+#include "node/bootstrap/identity.h"
+#include "recovery/service.h"
+#include "rpc/services/methods.h"
+#include "rpc/services/pd/placement_service.h"
+#include "rpc/services/tikv/raw_service.h"
+#include "rpc/services/txn/txn_service.h"
+#include "sim/cluster/observed_engine.h"
+
+namespace rutile::sim {
+namespace {
+
+std::string NameOf(std::size_t node) { return "n" + std::to_string(node + 1); }
+
+std::vector<placement::Member> MembersOf(std::size_t nodes) {
+  std::vector<placement::Member> members;
+  for (std::size_t i = 0; i < nodes; ++i) {
+    members.push_back({.store = StoreId(i + 1),
+                       .name = NameOf(i),
+                       .address = "127.0.0.1:" + std::to_string(20'160 + i)});
+  }
+  return members;
+}
+
+node::ClusterSpec SpecOf(std::size_t founders, std::size_t replicas) {
+  std::string list;
+  for (const placement::Member& one : MembersOf(founders)) {
+    list += (list.empty() ? "" : ",") + one.name + "=" + one.address;
+  }
+  return node::ClusterSpec::Parse(list, "sim", replicas).value();
+}
+
+}  // namespace
+
+// The calls that clients make, as a server registers them.
+struct Cluster::Services {
+  explicit Services(node::Node& node)
+      : raw(node.raw(), {.cluster = node.cluster().id}),
+        txn(node.txn(), {.cluster = node.cluster().id}),
+        placement(node.placement(), node.cluster_clock()) {
+    raw.Register(&methods);
+    txn.Register(&methods);
+    placement.Register(&methods);
+    recovery::RegisterRecoveryCalls(node, &methods);
+  }
+  rpc::RawService raw;
+  rpc::TxnService txn;
+  rpc::PlacementService placement;
+  rpc::Methods methods;
+};
+
+Cluster::Cluster(World& world, Options options)
+    : world_(world),
+      options_(std::move(options)),
+      nodes_(MembersOf(options_.machines.size())),
+      spec_(SpecOf(
+          options_.founders == 0 ? nodes_.size() : std::min(options_.founders, nodes_.size()),
+          options_.replicas)),
+      network_(world, options_.network),
+      processes_(options_.machines.size()) {
+  for (std::size_t i = 0; i < size(); ++i) {
+    Process& process = processes_[i];
+    process.machine = std::make_unique<Machine>(world_, network_, store(i), options_.machines[i]);
+    process.sink = std::make_unique<SimLogSink>(world_, store(i), options_.log);
+    process.logger = std::make_unique<Logger>(*process.sink, options_.log_level);
+    process.has_joined = i < founders();
+  }
+}
+
+Cluster::~Cluster() {
+  for (std::size_t i = 0; i < size(); ++i) Kill(i);
+}
+
+node::Node* Cluster::node(std::size_t node) { return processes_[node].node.get(); }
+
+const rpc::Methods& Cluster::services(std::size_t node) const {
+  return processes_[node].services->methods;
+}
+
+std::size_t Cluster::NodeAt(std::string_view address) const {
+  std::size_t node = 0;
+  while (nodes_[node].address != address) {
+    ++node;
+    RUTILE_CHECK(node < size(), address);
+  }
+  return node;
+}
+
+void Cluster::Start(std::size_t node) {
+  if (!has_joined(node) || was_removed(node)) return;
+  RUTILE_CHECK(!machine(node).is_running());
+  machine(node).Boot();
+  world_.After(Duration(0), [this, node, boot = machine(node).boots()] {
+    if (machine(node).is_running() && machine(node).boots() == boot) Recover(node);
+  });
+}
+
+std::size_t Cluster::StreamsOf(std::size_t node) {
+  if (!options_.log_streams_change) return options_.log_streams;
+  return 1 + (node + machine(node).boots()) % options_.log_streams;
+}
+
+void Cluster::Recover(std::size_t node) {
+  const Status status = Open(node);
+  if (!status.ok()) OnFailure(node, status);
+}
+
+Result<std::unique_ptr<engine::KvEngine>> Cluster::OpenEngine(std::size_t node) {
+  Process& process = processes_[node];
+  RUTILE_ASSIGN_OR_RETURN(std::unique_ptr<engine::KvEngine> engine,
+                          engine::OpenMemoryEngine(process.machine->disk(), "kv"));
+  SimFileSystem& disk = process.machine->disk();
+  // The damaged SSTs were moved aside with the rest of the engine.
+  if (disk.Exists("kv/damaged") && !disk.Exists("kv/image")) process.damage->clear();
+  RUTILE_ASSIGN_OR_RETURN(std::unique_ptr<engine::KvEngine> damaged,
+                          engine::WithDamagedSsts(std::move(engine), process.damage));
+  return std::unique_ptr<engine::KvEngine>(std::make_unique<ObservedEngine>(
+      std::make_unique<GuardedEngine>(std::move(damaged), *process.control),
+      [this, node](const engine::WriteBatch& batch) {
+        for (const WriteObserver& observer : write_observers_) observer(node, batch);
+      }));
+}
+
+store::Store::Executors Cluster::NewExecutors(std::size_t node) {
+  Machine& host = machine(node);
+  store::Store::Executors executors;
+  executors.regions = {&host.NewExecutor("region-1"), &host.NewExecutor("region-2")};
+  executors.apply = {&host.NewExecutor("apply")};
+  for (std::size_t i = 0; i < StreamsOf(node); ++i) {
+    executors.log.push_back(&host.NewExecutor(i == 0 ? "log" : "log-" + std::to_string(i)));
+  }
+  executors.background = &host.NewExecutor("background");
+  executors.reads = &host.NewExecutor("reads");
+  executors.disk = &host.NewExecutor("disk");
+  processes_[node].control = std::make_unique<ControlGuard>(
+      host.NewExecutor("control"), world_, host.disk(), [this, node](const std::string& offense) {
+        const std::string what = "the control executor of node " + NameOf(node) + " " + offense;
+        if (stopped_.insert(what).second) violations_.push_back(what);
+      });
+  executors.control = processes_[node].control.get();
+  return executors;
+}
+
+Status Cluster::Open(std::size_t index) {
+  Process& process = processes_[index];
+  Machine& machine = *process.machine;
+  SimFileSystem& files = machine.disk();
+  RUTILE_ASSIGN_OR_RETURN(process.lock, files.Lock("LOCK"));
+  RUTILE_ASSIGN_OR_RETURN(node::Identity identity, IdentityOf(index, files));
+  process.requests = &machine.NewExecutor("requests");
+  const store::Store::Executors executors = NewExecutors(index);
+  RUTILE_ASSIGN_OR_RETURN(
+      std::unique_ptr<node::Node> node,
+      node::Node::Open(
+          {.cluster = SpecFor(index),
+           .identity = std::move(identity),
+           .replica = options_.replica,
+           .txn = {.scheduler = {.memory_locks = options_.memory_locks}},
+           .garbage = options_.garbage,
+           .split = options_.split,
+           .balance = options_.balance,
+           .wal = options_.wal},
+          {.clock = machine.clock(),
+           .random = machine.random(),
+           .files = files,
+           .transport = machine.transport(),
+           .executors = executors,
+           .requests = *process.requests,
+           .logger = *process.logger,
+           .open_engine = [this, index] { return OpenEngine(index); },
+           .on_failure = [this, index](const Status& failure) { OnFailure(index, failure); },
+           .on_removed = [this, index] { OnRemoved(index); },
+           .core_observer = [this, index](RegionId region, PeerId peer) -> raft::Observer* {
+             return core_observer_ ? core_observer_(index, region, peer) : nullptr;
+           },
+           .probe_files = options_.probes_disks ? &files : nullptr}));
+  process.recovered = std::move(node);
+  // Recovery took time: until it is over nobody can reach the node.
+  world_.After(Duration(0), [this, index, boot = machine.boots()] {
+    Process& begun = processes_[index];
+    if (!begun.machine->is_running() || begun.machine->boots() != boot) return;
+    begun.node = std::move(begun.recovered);
+    begun.services = std::make_shared<Services>(*begun.node);
+    begun.node->Start();
+  });
+  return {};
+}
+
+void Cluster::OnFailure(std::size_t node, const Status& status) {
+  Process& process = processes_[node];
+  SimFileSystem& disk = machine(node).disk();
+  // Without any space or descriptor a node does not start, and its engine cannot flush; it says so,
+  // and all goes on once there is some. A disk that stands still may tell of it when there is. The
+  // log waits, and never stops with this code.
+  const std::uint64_t exceeded = disk.exceeded_capacity_bytes();
+  const std::uint64_t least =
+      exceeded == 0 ? disk.capacity_bytes() : std::min(disk.capacity_bytes(), exceeded);
+  const bool is_short = least < capacity_bytes(node) || disk.has_lacked_descriptors();
+  const bool may_wait = is_short && status.code() == Code::kResourceExhausted;
+  if (disk.has_power() && !process.may_fail && !may_wait && !damaged_.contains(node)) {
+    const std::string what = "node " + NameOf(node) + " stopped: " + status.ToString();
+    if (stopped_.insert(what).second) {
+      violations_.push_back("at " + std::to_string(ToSeconds(world_.Now())) + " s: " + what);
+    }
+  }
+  // The process stops, though not at this instant; what it does until then must be harmless. Its
+  // machine is rebooted: after a failed sync the cache shows what the disk does not have.
+  world_.After(world_.Between(Duration(0), Milliseconds(1)),
+               [this, node, boot = machine(node).boots()] {
+                 if (machine(node).boots() != boot) return;
+                 CutPower(node);
+               });
+}
+
+void Cluster::Forget(std::size_t node) {
+  Process& process = processes_[node];
+  process.services = nullptr;
+  process.node = nullptr;
+  process.recovered = nullptr;
+  process.lock = nullptr;
+  process.requests = nullptr;
+  process.may_fail = false;
+}
+
+void Cluster::Kill(std::size_t node) {
+  if (!machine(node).is_running()) return;
+  machine(node).Kill();
+  Forget(node);
+}
+
+void Cluster::CutPower(std::size_t node, Loss loss) {
+  if (!machine(node).is_running()) return;
+  machine(node).CutPower(loss);
+  Forget(node);
+}
+
+void Cluster::CutPowerAfter(std::size_t node, std::uint64_t changes) {
+  machine(node).disk().FailPowerAfter(changes, [this, node] {
+    // Whatever process runs by then: the one of now may be killed before, and another begin.
+    world_.After(Duration(0), [this, node, boot = machine(node).boots()] {
+      if (machine(node).boots() == boot) CutPower(node);
+    });
+  });
+}
+
+}  // namespace rutile::sim

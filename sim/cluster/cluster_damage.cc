@@ -1,0 +1,52 @@
+// Damaged SSTs on the disks of a simulated cluster.
+
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "base/random.h"
+#include "codec/keys.h"
+#include "sim/cluster/cluster.h"
+
+namespace rutile::sim {
+
+void Cluster::DamageSst(std::size_t node, engine::DamagedSst sst) {
+  sst.what = "damaged SST " + std::to_string(++damaged_ssts_);
+  processes_[node].damage->push_back(std::move(sst));
+}
+
+void Cluster::DamageRecord(std::size_t node, std::size_t choice) {
+  if (!is_up(node)) return;
+  std::vector<std::pair<engine::Family, std::vector<std::string>>> families;
+  const auto snapshot = processes_[node].node->engine().GetSnapshot();
+  for (const engine::Family family :
+       {engine::Family::kDefault, engine::Family::kLock, engine::Family::kWrite}) {
+    std::vector<std::string> keys;
+    const auto iterator = snapshot->NewIterator(family, {});
+    for (iterator->Seek(""); iterator->Valid(); iterator->Next())
+      keys.emplace_back(iterator->key());
+    if (!keys.empty()) families.emplace_back(family, std::move(keys));
+  }
+  if (families.empty()) return;
+  SeededRandom random(choice);
+  const auto& [family, keys] = families[random.Below(families.size())];
+  const std::size_t bad = random.Below(keys.size());
+  // A flush writes keys of all regions to one level 0 SST.
+  const bool is_level0 = !random.OneIn(3);
+  const std::size_t first = random.Below(bad + 1);
+  const std::size_t last = is_level0 ? keys.size() - 1 : bad + random.Below(keys.size() - bad);
+  DamageSst(node, {.family = family,
+                   .first = is_level0 ? codec::DataKey("") : keys[first],
+                   .last = keys[last],
+                   .bad_key = random.OneIn(4) ? std::string() : keys[bad],
+                   .is_level0 = is_level0,
+                   .scrub_steps = static_cast<int>(random.Below(2))});
+}
+
+std::size_t Cluster::damaged_records(std::size_t node) const {
+  const Process& process = processes_[node];
+  return process.damage->size() +
+         (process.node == nullptr ? 0 : process.node->engine().LostRanges().size());
+}
+
+}  // namespace rutile::sim

@@ -1,0 +1,84 @@
+// Nodes that come and go.
+
+#include <memory>
+#include <utility>
+
+#include "node/bootstrap/identity.h"
+#include "sim/cluster/cluster.h"
+
+namespace rutile::sim {
+namespace {
+
+constexpr Duration kAskAgain = Milliseconds(500);
+
+}  // namespace
+
+placement::Placement* Cluster::AnyPlacement() {
+  placement::Placement* any = nullptr;
+  for (std::size_t i = 0; i < size(); ++i) {
+    if (!is_up(i)) continue;
+    any = &node(i)->placement();
+    if (any->IsLeader()) break;
+  }
+  return any;
+}
+
+void Cluster::Order(placement::Command command, std::function<void()> then) {
+  const auto is_done = std::make_shared<bool>(false);
+  if (placement::Placement* const placement = AnyPlacement()) {
+    placement->ReachVersion(placement::cluster_version::kMoves, [this, placement, command, then,
+                                                                 is_done](const Status& reached) {
+      if (!reached.ok()) return;
+      placement->Execute(command, [this, then, is_done](const Result<std::string>& why) {
+        if (!why.ok() || !why.value().empty() || std::exchange(*is_done, true)) return;
+        world_.After(Duration(0), then);
+      });
+    });
+  }
+  world_.After(kAskAgain, [this, command = std::move(command), then = std::move(then), is_done] {
+    if (!*is_done) Order(command, then);
+  });
+}
+
+void Cluster::Join(std::size_t node) {
+  const placement::Member& member = nodes_[node];
+  Order(placement::AddStore{{.id = store(node),
+                             .name = member.name,
+                             .address = member.address,
+                             .version = node::kReportedVersion}},
+        [this, node] {
+          processes_[node].has_joined = true;
+          if (!machine(node).is_running()) Start(node);
+        });
+}
+
+void Cluster::SetState(std::size_t node, placement::StoreState state) {
+  Order(placement::SetStoreState{.store = store(node), .state = state}, [] {});
+}
+
+void Cluster::OnRemoved(std::size_t node) {
+  world_.After(Duration(0), [this, node] {
+    processes_[node].was_removed = true;
+    Kill(node);
+  });
+}
+
+node::ClusterSpec Cluster::SpecFor(std::size_t node) const {
+  if (node < spec_.members.size()) return spec_;
+  std::vector<placement::Member> known = spec_.members;
+  known.push_back(nodes_[node]);
+  return node::ClusterSpec::Known(spec_.id, spec_.api, std::move(known));
+}
+
+Result<node::Identity> Cluster::IdentityOf(std::size_t node, FileSystem& files) {
+  const std::string& name = nodes_[node].name;
+  if (node < spec_.members.size()) return node::EstablishIdentity(files, spec_, name);
+  Result<node::Identity> found = node::LoadIdentity(files);
+  if (found.ok() || found.status().code() != Code::kNotFound) return found;
+  const node::Identity identity{
+      .cluster = spec_.id, .store = store(node), .name = name, .api = spec_.api};
+  RUTILE_RETURN_IF_ERROR(node::SaveIdentity(files, identity));
+  return identity;
+}
+
+}  // namespace rutile::sim

@@ -1,0 +1,94 @@
+// The verbs and conditions for the loss of a majority and the recovery from it.
+
+#include <map>
+#include <utility>
+
+#include "sim/scenario/cluster/scenario_cluster.h"
+#include "sim/scenario/scenario_words.h"
+
+namespace rutile::sim {
+namespace {
+
+using KeyFate = RecoveryOperator::Fate;
+
+// Reads one or more nodes, and returns them counted from 0.
+Result<std::set<std::size_t>> ReadLostNodes(ScenarioWords& words) {
+  std::set<std::size_t> nodes;
+  do {
+    RUTILE_ASSIGN_OR_RETURN(const std::size_t node, words.Node());
+    nodes.insert(node - 1);
+  } while (!words.done() && words.Peek() != "refused" && words.Peek() != "stop-after");
+  return nodes;
+}
+
+std::string NameOfFate(KeyFate fate) {
+  return fate == KeyFate::kLost ? "lost" : fate == KeyFate::kSalvaged ? "salvaged" : "intact";
+}
+
+}  // namespace
+
+void ClusterLevel::AddRecoveryVerbs() {
+  AddVerb("lose", "NODE...", "the nodes are killed, and are not started again at the end",
+          [this](ScenarioWords& words) -> Result<ScenarioAction> {
+            RUTILE_ASSIGN_OR_RETURN(const std::set<std::size_t> lost, ReadLostNodes(words));
+            return ScenarioDo([=, this] { Lose(lost); });
+          });
+  AddVerb("recover", "NODE... [stop-after N | refused]",
+          "runs `rutile recover NODE... --yes`, which must succeed; or must be killed after N "
+          "steps; or must refuse",
+          [this](ScenarioWords& words) -> Result<ScenarioAction> {
+            RUTILE_ASSIGN_OR_RETURN(const std::set<std::size_t> named, ReadLostNodes(words));
+            std::optional<std::uint64_t> stop_after;
+            const bool must_refuse = words.Take("refused");
+            if (!must_refuse && words.Take("stop-after")) {
+              RUTILE_ASSIGN_OR_RETURN(stop_after, words.Number());
+            }
+            return ScenarioDo([=, this] { return Recover(named, stop_after, must_refuse); });
+          });
+}
+
+void ClusterLevel::Lose(const std::set<std::size_t>& lost) {
+  for (const std::size_t node : lost) {
+    cluster_->Kill(node);
+    monitor_->Lose(node);
+    lost_.insert(node);
+  }
+}
+
+Status ClusterLevel::Recover(const std::set<std::size_t>& named,
+                             std::optional<std::uint64_t> stop_after, bool must_refuse) {
+  if (recovery_ == nullptr) recovery_ = std::make_unique<RecoveryOperator>(*world_, *cluster_);
+  Status status = recovery_->Run({.nodes = named, .stop_after = stop_after});
+  story_ += recovery_->TakeOutput() + "recover: " + status.ToString() + "\n";
+  // Earlier writes to the announced ranges may be gone, so they count as unanswered.
+  for (const std::unique_ptr<Call>& call : calls_) {
+    if (call->outcome != "ok" || recovery_->FateOf(call->key) == KeyFate::kIntact) continue;
+    call->outcome = "unknown: its region was recovered";
+    call->call.returned.reset();
+  }
+  if (must_refuse) {
+    return status.code() == Code::kFailedPrecondition ? Status()
+                                                      : Failure("recover did not refuse");
+  }
+  if (!stop_after) return status;
+  return !status.ok() && recovery_->was_interrupted()
+             ? Status()
+             : Failure("recover ended before it was killed: " + status.ToString());
+}
+
+Result<std::optional<ScenarioCondition>> ClusterLevel::CompileOfRecovery(ScenarioWords& words) {
+  using Compiled = std::optional<ScenarioCondition>;
+  if (!words.Take("announced")) return Compiled();
+  RUTILE_ASSIGN_OR_RETURN(const std::string key, words.Text());
+  for (const KeyFate expected : {KeyFate::kLost, KeyFate::kSalvaged, KeyFate::kIntact}) {
+    if (!words.Take(NameOfFate(expected))) continue;
+    return Compiled([=, this]() -> std::string {
+      if (recovery_ == nullptr) return "there was no recover";
+      const KeyFate fate = recovery_->FateOf(key);
+      return fate == expected ? "" : key + " was announced as " + NameOfFate(fate);
+    });
+  }
+  return words.Expected("lost, salvaged or intact");
+}
+
+}  // namespace rutile::sim

@@ -1,0 +1,121 @@
+#include "backup/repository/layers.h"
+
+#include <algorithm>
+#include <iterator>
+
+#include "backup/ranges.h"
+#include "codec/integers.h"
+
+namespace rutile::backup {
+namespace {
+
+// These are several times what a backup writes: 16 layers, and 32 bytes for each of 400,000 pairs.
+constexpr int kMaxLayersInManifest = 64;
+constexpr std::uint64_t kMaxIndexBytes = std::uint64_t{64} << 20;
+
+Status Misfit(const BackupSpan& span) {
+  const std::string name = span.layers().empty() ? "no file" : span.layers(0).pairs().name();
+  return Status(Code::kCorruption,
+                "the files from " + name + " on do not hold the pairs that the manifest names");
+}
+
+Result<std::vector<pairs::Pair>> LoadList(Repository& repository, const BackupLayer& layer,
+                                          LoadedPairs* loaded) {
+  const BackupObject& object = layer.pairs();
+  RUTILE_ASSIGN_OR_RETURN(loaded->lists.emplace_back(),
+                          repository.GetObject(object, layer.bytes()));
+  Result<std::vector<pairs::Pair>> list = pairs::DecodeList(loaded->lists.back());
+  if (!list.ok()) return list.status().WithContext(object.name());
+  return list;
+}
+
+}  // namespace
+
+Result<pairs::Fingerprints> LoadFingerprints(Repository& repository, const BackupSpan& span) {
+  if (span.layers_size() > kMaxLayersInManifest) return Misfit(span);
+  pairs::Fingerprints now;
+  for (const BackupLayer& layer : span.layers()) {
+    RUTILE_ASSIGN_OR_RETURN(const std::string index,
+                            repository.GetObject(layer.index(), kMaxIndexBytes));
+    codec::Reader reader(index);
+    RUTILE_ASSIGN_OR_RETURN(const auto added, pairs::DecodeFingerprints(reader.Bytes()));
+    RUTILE_ASSIGN_OR_RETURN(const auto removed, pairs::DecodeFingerprints(reader.Bytes()));
+    const bool is_sorted = std::ranges::is_sorted(added) && std::ranges::is_sorted(removed);
+    if (!reader.Done() || !is_sorted) return Misfit(span);
+    pairs::Fingerprints left;
+    std::ranges::set_difference(now, removed, std::back_inserter(left));
+    now.clear();
+    std::ranges::merge(left, added, std::back_inserter(now));
+    if (now.size() > kMaxIndexBytes / pairs::Fingerprint::kBytes) return Misfit(span);
+  }
+  if (now.size() != span.pairs()) return Misfit(span);
+  return now;
+}
+
+Result<LoadedPairs> LoadPairs(Repository& repository, const BackupSpan& span, std::uint64_t seed) {
+  RUTILE_ASSIGN_OR_RETURN(const pairs::Fingerprints wanted, LoadFingerprints(repository, span));
+  const KeyRange keys = KeysOf(span.range());
+  // A pair that has gone and come again is in two layers.
+  std::vector<bool> is_found(wanted.size());
+  LoadedPairs loaded;
+  for (const BackupLayer& layer : span.layers()) {
+    if (!layer.has_pairs()) continue;
+    RUTILE_ASSIGN_OR_RETURN(const auto list, LoadList(repository, layer, &loaded));
+    const std::ptrdiff_t before = std::ssize(loaded.pairs);
+    for (const pairs::Pair& pair : list) {
+      const pairs::Fingerprint fingerprint = pairs::Fingerprint::Of(pair.record, seed);
+      const auto found = std::ranges::lower_bound(wanted, fingerprint);
+      const auto place = static_cast<std::size_t>(found - wanted.begin());
+      if (found == wanted.end() || *found != fingerprint || is_found[place]) continue;
+      if (!keys.Contains(pair.key)) return Misfit(span);
+      is_found[place] = true;
+      loaded.pairs.push_back(pair);
+    }
+    if (!std::ranges::is_sorted(loaded.pairs.begin() + before, loaded.pairs.end(), {},
+                                &pairs::Pair::key)) {
+      return Misfit(span);
+    }
+    std::ranges::inplace_merge(loaded.pairs, loaded.pairs.begin() + before, {}, &pairs::Pair::key);
+  }
+  if (loaded.pairs.size() != wanted.size()) return Misfit(span);
+  return loaded;
+}
+
+Result<LoadedPairs> LoadCommits(Repository& repository, const BackupSpan& span) {
+  if (span.layers_size() != 1) return Misfit(span);
+  LoadedPairs loaded;
+  RUTILE_ASSIGN_OR_RETURN(loaded.pairs, LoadList(repository, span.layers(0), &loaded));
+  if (loaded.pairs.size() != span.pairs()) return Misfit(span);
+  return loaded;
+}
+
+Result<std::uint64_t> AddLayer(Repository& repository, const BackupManifest& manifest,
+                               std::string_view added, const pairs::Fingerprints& removed,
+                               BackupSpan* span) {
+  RUTILE_ASSIGN_OR_RETURN(const std::vector<pairs::Pair> list, pairs::DecodeList(added));
+  const bool is_segment = manifest.since() != 0;
+  const char* const folder = is_segment ? Repository::kCommits : Repository::kData;
+  BackupLayer& layer = *span->add_layers();
+  layer.set_bytes(added.size());
+  span->set_pairs(span->pairs() + list.size() - removed.size());
+  span->set_bytes(span->bytes() + added.size());
+  if (!added.empty()) {
+    RUTILE_ASSIGN_OR_RETURN(*layer.mutable_pairs(),
+                            repository.PutObject(folder, manifest.timestamp(), added));
+  }
+  if (is_segment) return layer.pairs().bytes();
+  pairs::Fingerprints fingerprints;
+  fingerprints.reserve(list.size());
+  for (const pairs::Pair& pair : list) {
+    fingerprints.push_back(pairs::Fingerprint::Of(pair.record, manifest.seed()));
+  }
+  std::ranges::sort(fingerprints);
+  std::string index;
+  codec::PutBytes(&index, pairs::Encode(fingerprints));
+  codec::PutBytes(&index, pairs::Encode(removed));
+  RUTILE_ASSIGN_OR_RETURN(*layer.mutable_index(),
+                          repository.PutObject(folder, manifest.timestamp(), index));
+  return layer.pairs().bytes() + layer.index().bytes();
+}
+
+}  // namespace rutile::backup

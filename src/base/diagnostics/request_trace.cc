@@ -1,0 +1,44 @@
+#include "base/diagnostics/request_trace.h"
+
+#include <utility>
+
+namespace rutile {
+namespace {
+
+// NOLINTNEXTLINE(cppcoreguidelines-avoid-non-const-global-variables): one for each thread.
+thread_local const std::shared_ptr<RequestTrace>* current_trace = nullptr;
+
+}  // namespace
+
+RequestTrace::Scope::Scope(const std::shared_ptr<RequestTrace>& trace)
+    : outer_(std::exchange(current_trace, &trace)) {}
+
+RequestTrace::Scope::~Scope() { current_trace = outer_; }
+
+std::shared_ptr<RequestTrace> RequestTrace::Current() {
+  return current_trace == nullptr ? nullptr : *current_trace;
+}
+
+void RequestTrace::Enter(Stage stage, Instant now) {
+  constexpr auto kRelaxed = std::memory_order_relaxed;
+  const Stage left = stage_.exchange(stage, kRelaxed);
+  const Duration spent = now - entered_.exchange(now, kRelaxed);
+  spent_[static_cast<std::size_t>(left)].fetch_add(spent.count(), kRelaxed);
+}
+
+std::string RequestTrace::Describe(Instant now) {
+  static constexpr std::array<const char*, kStages> kNames = {"work",  "keys",      "lease",
+                                                              "queue", "replicate", "apply"};
+  Enter(Stage::kWork, now);
+  std::string text;
+  for (std::size_t i = 0; i < kStages; ++i) {
+    const auto tenths = Duration(spent_[i].load(std::memory_order_relaxed)) / Microseconds(100);
+    if (tenths <= 0) continue;
+    text.append(text.empty() ? "" : ", ").append(kNames[i]).append(" ");
+    text.append(std::to_string(tenths / 10)).append(".").append(std::to_string(tenths % 10));
+    text.append(" ms");
+  }
+  return text;
+}
+
+}  // namespace rutile

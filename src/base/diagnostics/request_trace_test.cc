@@ -1,0 +1,36 @@
+#include "base/diagnostics/request_trace.h"
+
+#include <gtest/gtest.h>
+
+namespace rutile {
+namespace {
+
+using Stage = RequestTrace::Stage;
+
+TEST(RequestTrace, AddsUpTheTimeOfEachStage) {
+  const Instant begin = Instant() + Seconds(5);
+  RequestTrace trace(begin);
+  trace.Enter(Stage::kKeys, begin + Microseconds(200));
+  trace.Enter(Stage::kWork, begin + Microseconds(40'200));
+  trace.Enter(Stage::kQueue, begin + Microseconds(40'500));
+  trace.Enter(Stage::kReplicate, begin + Microseconds(40'510));
+  EXPECT_EQ("work 0.5 ms, keys 40.0 ms, replicate 1000.0 ms",
+            trace.Describe(begin + Microseconds(1'040'510)));
+}
+
+TEST(RequestTrace, IsCurrentWithinItsScope) {
+  const auto outer = std::make_shared<RequestTrace>(Instant());
+  const auto inner = std::make_shared<RequestTrace>(Instant());
+  {
+    const RequestTrace::Scope first(outer);
+    {
+      const RequestTrace::Scope second(inner);
+      EXPECT_EQ(inner, RequestTrace::Current());
+    }
+    EXPECT_EQ(outer, RequestTrace::Current());
+  }
+  EXPECT_EQ(nullptr, RequestTrace::Current());
+}
+
+}  // namespace
+}  // namespace rutile

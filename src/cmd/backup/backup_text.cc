@@ -1,0 +1,159 @@
+#include "cmd/backup/backup_text.h"
+
+#include <unistd.h>
+
+#include <array>
+#include <charconv>
+#include <cmath>
+#include <cstdio>
+#include <ctime>
+#include <nlohmann/json.hpp>
+#include <regex>
+#include <utility>
+
+#include "backup/repository/catalog.h"
+#include "base/json.h"
+#include "cmd/commands.h"
+
+namespace rutile::cmd {
+namespace {
+
+struct Totals {
+  std::uint64_t pairs = 0;
+  std::uint64_t bytes = 0;
+};
+
+Totals TotalsOf(const BackupManifest& manifest) {
+  Totals totals;
+  for (const BackupSpan& span : manifest.spans()) {
+    totals.pairs += span.pairs();
+    totals.bytes += span.bytes();
+  }
+  return totals;
+}
+
+}  // namespace
+
+Result<backup::RestorePoint> ParseMoment(const std::string& text) {
+  if (text == "latest") return backup::RestorePoint::End();
+  std::uint64_t timestamp = 0;
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), timestamp);
+  if (error == std::errc() && end == text.data() + text.size()) {
+    return backup::RestorePoint::At(timestamp);
+  }
+  static const std::regex form(
+      R"((\d{4}-\d\d-\d\d)[T ](\d\d:\d\d:\d\d)(?:[.,](\d+))? ?(Z|[+-][\d:]+))");
+  std::smatch parts;
+  std::tm time = {};
+  const bool has_form = std::regex_match(text, parts, form);
+  const std::string plain = has_form ? parts.format("$1 $2 $4") : "";
+  const char* const rest = ::strptime(plain.c_str(), "%Y-%m-%d %H:%M:%S %z", &time);
+  const long offset = time.tm_gmtoff;
+  const std::time_t seconds = ::timegm(&time) - offset;
+  if (rest == nullptr || *rest != '\0' || seconds < 0) {
+    return Status(Code::kInvalidArgument,
+                  "--at " + text +
+                      ": want the id of a backup, a timestamp, `latest`, or a time with its zone, "
+                      "such as 2026-01-31T12:00:00Z");
+  }
+  const std::uint64_t millis =
+      static_cast<std::uint64_t>(seconds) * 1000 + std::stoull((parts.str(3) + "000").substr(0, 3));
+  return backup::RestorePoint{.earliest = millis << client::kTimestampCountBits,
+                              .latest = ((millis + 1) << client::kTimestampCountBits) - 1};
+}
+
+std::string Mebibytes(std::uint64_t bytes) {
+  std::array<char, 32> text = {};
+  std::snprintf(text.data(), text.size(), "%.1f MiB", static_cast<double>(bytes) / (1 << 20));
+  return text.data();
+}
+
+std::string SizeOf(const BackupManifest& manifest) {
+  const Totals totals = TotalsOf(manifest);
+  return std::to_string(totals.pairs) + " pairs, " + Mebibytes(totals.bytes) + "; " +
+         Mebibytes(manifest.written_bytes()) + " written";
+}
+
+Status PrintBackups(backup::Repository& repository, bool as_json) {
+  RUTILE_ASSIGN_OR_RETURN(const backup::Catalog catalog, backup::Catalog::Load(repository));
+  const std::vector<std::uint64_t>& ids = catalog.backups;
+  const std::vector<backup::Segment>& segments = catalog.segments;
+  RUTILE_ASSIGN_OR_RETURN(const std::optional<BackupManifest> begun, repository.LoadUnfinished());
+  if (ids.empty() && !begun && segments.empty()) {
+    return Status(Code::kNotFound, repository.storage().location() + " has no backups");
+  }
+  nlohmann::json json = {{"backups", nlohmann::json::array()}};
+  std::vector<std::string> lines;
+  Status damage;
+  for (const std::uint64_t id : ids) {
+    const Result<BackupManifest> loaded = repository.LoadBackup(id);
+    if (!loaded.ok()) damage = loaded.status();
+    if (!loaded.ok()) continue;
+    const BackupManifest& manifest = loaded.value();
+    const std::vector<backup::Segment> chain = backup::SegmentsFrom(id, segments);
+    lines.push_back(std::to_string(id) + "  " + backup::TimeOf(id) +
+                    (manifest.is_full() ? "  full         " : "  incremental  ") +
+                    SizeOf(manifest));
+    // Ids are texts: they have more digits than JSON's readers keep of a number.
+    json["backups"].push_back({{"id", std::to_string(id)},
+                               {"time", backup::TimeOf(id)},
+                               {"is_full", manifest.is_full()},
+                               {"pairs", TotalsOf(manifest).pairs},
+                               {"bytes", TotalsOf(manifest).bytes},
+                               {"written_bytes", manifest.written_bytes()}});
+    if (!manifest.key_id().empty()) {
+      lines.back() += "; key " + manifest.key_id();
+      json["backups"].back()["key_id"] = manifest.key_id();
+    }
+    if (chain.empty()) continue;
+    lines.back() += "; archived up to " + backup::TimeOf(chain.back().until);
+    json["backups"].back()["archived_until"] = backup::TimeOf(chain.back().until);
+  }
+  if (begun) {
+    // This line has no time, because every time in the table can be restored.
+    lines.push_back("unfinished          cannot be restored        " + SizeOf(*begun));
+    json["unfinished"] = {{"time", backup::TimeOf(begun->timestamp())},
+                          {"bytes", TotalsOf(*begun).bytes}};
+  }
+  if (lines.empty() && !damage.ok()) return damage;
+  if (lines.empty()) lines.emplace_back("an archive, and no backup that it could follow");
+  for (const std::string& line : as_json ? std::vector{DumpJson(json, 2)} : lines) PrintLine(line);
+  RUTILE_RETURN_IF_ERROR(damage);
+  RUTILE_ASSIGN_OR_RETURN(const auto gaps, backup::FindLogGaps(repository, catalog));
+  for (const backup::LogGap& gap : gaps) {
+    std::fprintf(stderr, "warning: the log backup has a gap after %s\n",
+                 backup::TimeOf(gap.since).c_str());
+  }
+  return {};
+}
+
+ProgressLine::ProgressLine() : is_terminal_(::isatty(STDERR_FILENO) != 0) {}
+
+void ProgressLine::Show(const backup::Progress& progress) {
+  if (progress.elapsed < shown_at_) shown_at_ = {};  // The work has begun anew.
+  if (progress.elapsed - shown_at_ < Seconds(is_terminal_ || shown_at_ == Duration() ? 1 : 5))
+    return;
+  shown_at_ = progress.elapsed;
+  const double seconds = ToSeconds(progress.elapsed);
+  const auto rate = static_cast<std::uint64_t>(static_cast<double>(progress.bytes) / seconds);
+  Clear();
+  std::fprintf(stderr, "%.0f %%, %s, %s/s", 100 * progress.fraction,
+               Mebibytes(progress.bytes).c_str(), Mebibytes(rate).c_str());
+  if (progress.fraction > 0) {
+    const auto left = std::lround(seconds / progress.fraction - seconds);
+    std::fprintf(stderr, ", %ld:%02ld:%02ld to go", left / 3600, left / 60 % 60, left % 60);
+  }
+  is_shown_ = is_terminal_;
+  if (!is_terminal_) std::fputc('\n', stderr);
+}
+
+void ProgressLine::Note(const std::string& line) {
+  Clear();
+  std::fprintf(stderr, "%s\n", line.c_str());
+}
+
+void ProgressLine::Clear() {
+  if (std::exchange(is_shown_, false)) std::fputs("\r\x1b[K", stderr);
+}
+
+}  // namespace rutile::cmd

@@ -1,0 +1,119 @@
+#include "cmd/cluster/cluster_table.h"
+
+#include <array>
+#include <cstddef>
+#include <cstdio>
+#include <nlohmann/json.hpp>
+
+#include "base/json.h"
+#include "node/health/health_json.h"
+
+namespace rutile::cmd {
+namespace {
+
+using Json = nlohmann::json;
+
+// "silent" says more than that it serves otherwise.
+std::string StateOf(const Json& node) {
+  std::string state = node["state"];
+  const std::string health = node["health"];
+  if (health == "up") return state;
+  return state == "serving" ? health : state + ", " + health;
+}
+
+void PrintNodes(const Json& nodes) {
+  std::printf("%-10s %-22s %-17s %8s %8s %10s %10s  %s\n", "node", "address", "state", "regions",
+              "leaders", "size", "free", "zone");
+  for (const Json& node : nodes) {
+    std::printf("%-10s %-22s %-17s %8s %8s %10s %10s  %s\n",
+                node["name"].get<std::string>().c_str(), node["address"].get<std::string>().c_str(),
+                StateOf(node).c_str(), node["regions"].dump().c_str(),
+                node["leaders"].dump().c_str(), FormatSize(node["bytes"]).c_str(),
+                FormatSize(node["free_bytes"]).c_str(), node["zone"].get<std::string>().c_str());
+  }
+}
+
+void PrintMoves(const Json& cluster) {
+  const auto under_way = cluster["moves_under_way"].get<std::size_t>();
+  if (under_way == 0) return;
+  std::printf("\n%zu replicas on their way:\n", under_way);
+  for (const Json& move : cluster["moves"]) {
+    const std::string from =
+        move["from"].is_null() ? "" : " from " + move["from"].get<std::string>();
+    const std::string to = move["to"].is_null() ? "" : " to " + move["to"].get<std::string>();
+    std::printf("- region %s (%s)%s%s: %s\n", move["region"].dump().c_str(),
+                FormatSize(move["bytes"]).c_str(), from.c_str(), to.c_str(),
+                move["why"].get<std::string>().c_str());
+    const std::string stuck = move.value("stuck", "");
+    if (!stuck.empty()) std::printf("  stuck: %s\n", stuck.c_str());
+  }
+}
+
+void PrintStuck(const Json& nodes) {
+  for (const Json& node : nodes) {
+    const std::string waits = node.value("removal_waits", "");
+    if (!waits.empty()) {
+      std::printf("\n%s is not removed yet: %s\n", node["name"].get<std::string>().c_str(),
+                  waits.c_str());
+    }
+    const auto count = node["stuck_regions"].get<std::size_t>();
+    if (count == 0) continue;
+    std::printf("\n%zu regions do not leave %s:\n", count, node["name"].get<std::string>().c_str());
+    for (const Json& stuck : node["stuck"]) {
+      std::printf("- region %s: %s\n", stuck["region"].dump().c_str(),
+                  stuck["why"].get<std::string>().c_str());
+    }
+  }
+}
+
+}  // namespace
+
+std::string FormatSize(std::uint64_t bytes) {
+  constexpr std::array kUnits = {"B", "KiB", "MiB", "GiB", "TiB", "PiB"};
+  auto amount = static_cast<double>(bytes);
+  std::size_t unit = 0;
+  while (amount >= 1024 && unit + 1 < kUnits.size()) {
+    amount /= 1024;
+    ++unit;
+  }
+  std::array<char, 32> text = {};
+  std::snprintf(text.data(), text.size(), amount < 10 && unit > 0 ? "%.1f %s" : "%.0f %s", amount,
+                kUnits[unit]);
+  return text.data();
+}
+
+std::optional<NodeRest> FindRest(const std::string& cluster, const std::string& named) {
+  const Json json = ParseJson<Json>(cluster);
+  for (const Json& node : json["nodes"]) {
+    if (node["name"] != named && node["address"] != named && node["store_id"].dump() != named) {
+      continue;
+    }
+    NodeRest rest{.regions = node["regions"],
+                  .leaders = node["leaders"],
+                  .bytes = node["bytes"],
+                  .runs_placement = node["is_placement_member"]};
+    for (const Json& stuck : node["stuck"]) {
+      rest.stuck.push_back({.region = stuck["region"], .why = stuck["why"]});
+    }
+    rest.removal_waits = node.value("removal_waits", "");
+    return rest;
+  }
+  return std::nullopt;
+}
+
+void PrintCluster(const std::string& cluster) {
+  const Json json = ParseJson<Json>(cluster);
+  PrintNodes(json["nodes"]);
+  PrintMoves(json);
+  PrintStuck(json["nodes"]);
+}
+
+std::string WithHealth(const std::string& cluster, const node::Health& health) {
+  using Ordered = nlohmann::ordered_json;
+  Ordered json = ParseJson<Ordered>(cluster);
+  const Ordered verdict = ParseJson<Ordered>(node::HealthJson(health));
+  for (const char* field : {"healthy", "problems", "warnings"}) json[field] = verdict[field];
+  return DumpJson(json);
+}
+
+}  // namespace rutile::cmd

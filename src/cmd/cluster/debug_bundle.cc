@@ -1,0 +1,143 @@
+// `rutile debug-bundle`: what all nodes know of themselves, in one archive.
+
+#include <spawn.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <CLI/CLI.hpp>
+#include <array>
+#include <filesystem>
+#include <map>
+#include <memory>
+
+#include "cmd/cluster/node_status.h"
+#include "cmd/commands.h"
+#include "env/posix/posix_files.h"
+#include "proto/rutile/node.pb.h"
+#include "proto/rutile/operator.pb.h"
+
+namespace rutile::cmd {
+namespace {
+
+struct BundleFlags {
+  ClientFlags client = {};
+  std::string out = "rutile-debug.tar.gz";
+  std::uint32_t profile_seconds = 5;
+};
+
+// By their paths in the archive.
+using BundleFiles = std::map<std::string, std::string>;
+
+// What a node says is no path.
+std::string FileNameOf(std::string name) {
+  std::ranges::replace(name, '/', '_');
+  return name.find_first_not_of('.') == std::string::npos ? "_" + name : name;
+}
+
+// `take` gets each answer, and a way to add a file of that node.
+template <class Response, class Take>
+Status Collect(ClientSession& session, const BundleFlags& flags, const std::string& method,
+               const std::string& request, BundleFiles* files, const Take& take) {
+  const Duration timeout = Milliseconds(flags.client.timeout_ms) + Seconds(flags.profile_seconds);
+  RUTILE_ASSIGN_OR_RETURN(const std::vector<MemberAnswer> nodes,
+                          CallMembers(session, flags.client, method, request, timeout));
+  for (const MemberAnswer& node : nodes) {
+    Response response;
+    if (node.status.ok() && response.ParseFromString(node.status.value())) {
+      take(response, [&](const std::string& name, const std::string& bytes) {
+        (*files)[FileNameOf(node.name) + "/" + FileNameOf(name)] = bytes;
+      });
+    } else {
+      (*files)["missing.txt"] += node.name + ": " + node.status.status().ToString() + "\n";
+    }
+  }
+  return {};
+}
+
+Result<BundleFiles> CollectAll(BundleFlags flags) {
+  flags.client.allows_mixed_clusters = true;
+  RUTILE_ASSIGN_OR_RETURN(const auto session, ClientSession::Open(flags.client));
+  BundleFiles files;
+  StatusRequest status;
+  status.set_brief(true);
+  for (const auto& [method, file] : {std::pair("/rutile.Node/Status", "status.json"),
+                                     std::pair("/rutile.Node/Cluster", "cluster.json")}) {
+    RUTILE_RETURN_IF_ERROR(
+        Collect<StatusResponse>(*session, flags, method, status.SerializeAsString(), &files,
+                                [name = file](const StatusResponse& response, const auto& add) {
+                                  add(name, response.json());
+                                }));
+  }
+  RUTILE_RETURN_IF_ERROR(
+      Collect<GetSettingsResponse>(*session, flags, "/rutile.Operator/GetSettings", "", &files,
+                                   [](const GetSettingsResponse& response, const auto& add) {
+                                     add("settings.txt", response.DebugString());
+                                   }));
+  DiagnoseRequest diagnose;
+  diagnose.set_profile_seconds(flags.profile_seconds);
+  RUTILE_RETURN_IF_ERROR(Collect<DiagnoseResponse>(
+      *session, flags, "/rutile.Operator/Diagnose", diagnose.SerializeAsString(), &files,
+      [](const DiagnoseResponse& response, const auto& add) {
+        for (const auto& [name, bytes] : response.files()) add(name, bytes);
+      }));
+  return files;
+}
+
+Status Pack(const BundleFiles& files, const std::string& scratch, const std::string& out) {
+  posix::PosixFileSystem folder(scratch + "/rutile-debug");
+  for (const auto& [path, bytes] : files) {
+    const std::size_t slash = path.find('/');
+    RUTILE_RETURN_IF_ERROR(
+        folder.CreateDirectories(slash == std::string::npos ? "." : path.substr(0, slash)));
+    RUTILE_ASSIGN_OR_RETURN(const std::unique_ptr<File> file, folder.Create(path));
+    RUTILE_RETURN_IF_ERROR(file->WriteAt(0, bytes));
+  }
+  // Without the option a colon in the name would mean another machine.
+  std::array<std::string, 7> words = {"tar", "--force-local", "-czf",        out,
+                                      "-C",  scratch,         "rutile-debug"};
+  std::array<char*, words.size() + 1> arguments = {};
+  std::ranges::transform(words, arguments.begin(), [](std::string& word) { return word.data(); });
+  pid_t child = 0;
+  int ended = 0;
+  if (::posix_spawnp(&child, "tar", nullptr, nullptr, arguments.data(), environ) == 0 &&
+      ::waitpid(child, &ended, 0) == child && ended == 0) {
+    return {};
+  }
+  return Status(Code::kFailedPrecondition, "tar could not write " + out);
+}
+
+Status MakeBundle(const BundleFlags& flags) {
+  std::error_code ignored;
+  if (std::filesystem::exists(flags.out, ignored)) {
+    return Status(Code::kAlreadyExists, flags.out + " is there already; give another --out");
+  }
+  RUTILE_ASSIGN_OR_RETURN(const BundleFiles files, CollectAll(flags));
+  std::string scratch = flags.out + ".XXXXXX";
+  if (::mkdtemp(scratch.data()) == nullptr) {
+    return Status(Code::kInvalidArgument, "--out " + flags.out + ": " + std::strerror(errno));
+  }
+  const Status packed = Pack(files, scratch, flags.out);
+  std::filesystem::remove_all(scratch, ignored);
+  RUTILE_RETURN_IF_ERROR(packed);
+  if (files.contains("missing.txt")) PrintLine("not in it:\n" + files.at("missing.txt"));
+  PrintLine(flags.out + " is written. It names keys, and holds no values or secrets");
+  return {};
+}
+
+}  // namespace
+
+void AddDebugBundle(CLI::App& app, int* exit_code) {
+  CLI::App* command = app.add_subcommand(
+      "debug-bundle", "Status, settings, metrics, logs and profiles of all nodes, in one archive");
+  const auto flags = std::make_shared<BundleFlags>();
+  flags->client.AddTo(*command);
+  command->add_option("--out", flags->out, "The archive")->capture_default_str();
+  command->add_option("--profile-seconds", flags->profile_seconds, "Of the processors; 0: none")
+      ->check(CLI::Range(0, 300))
+      ->capture_default_str();
+  command->callback([flags, exit_code] {
+    if (const Status status = MakeBundle(*flags); !status.ok()) *exit_code = Fail(status);
+  });
+}
+
+}  // namespace rutile::cmd

@@ -1,0 +1,40 @@
+#include "cmd/cluster/hot_table.h"
+
+#include <algorithm>
+#include <cstdio>
+#include <nlohmann/json.hpp>
+
+#include "base/json.h"
+
+namespace rutile::cmd {
+
+void PrintHotRanges(const std::vector<ShownNode>& nodes) {
+  using nlohmann::json;
+  std::vector<json> ranges;
+  for (const ShownNode& node : nodes) {
+    // Absent in answers of earlier versions.
+    for (const json& range : ParseJson<json>(node.status).value("hot", json::array())) {
+      ranges.emplace_back(range)["node"] = node.name;
+    }
+  }
+  if (ranges.empty()) {
+    std::printf("\nno range was busy in the last ten seconds\n");
+    return;
+  }
+  std::ranges::sort(ranges, std::greater(),
+                    [](const json& range) { return range.value("processors", 0.0); });
+  std::printf("\n%-7s %-8s %9s %9s %9s %6s  %s\n", "region", "node", "reads/s", "writes/s", "KiB/s",
+              "cores", "keys");
+  for (const json& range : ranges) {
+    std::printf("%-7s %-8s %9.0f %9.0f %9.0f %6.2f  [\"%s\", \"%s\")\n",
+                range["region"].dump().c_str(), range.value("node", "").c_str(),
+                range.value("reads_per_second", 0.0), range.value("writes_per_second", 0.0),
+                range.value("bytes_per_second", 0.0) / 1024, range.value("processors", 0.0),
+                range.value("start_key", "").c_str(), range.value("end_key", "").c_str());
+    if (!range.contains("key")) continue;
+    std::printf("        hot key \"%s\": %.0f requests/s; no split can spread those\n",
+                range.value("key", "").c_str(), range.value("key_requests_per_second", 0.0));
+  }
+}
+
+}  // namespace rutile::cmd

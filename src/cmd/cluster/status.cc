@@ -1,0 +1,223 @@
+#include <CLI/CLI.hpp>
+#include <algorithm>
+#include <cstdint>
+#include <cstdio>
+#include <ctime>
+#include <map>
+#include <memory>
+#include <nlohmann/json.hpp>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "base/json.h"
+#include "cmd/client_session.h"
+#include "cmd/cluster/cluster_health.h"
+#include "cmd/cluster/hot_table.h"
+#include "cmd/cluster/node_status.h"
+#include "cmd/cluster/region_key.h"
+#include "cmd/cluster/replica_table.h"
+#include "cmd/commands.h"
+#include "mvcc/types.h"
+#include "node/health/health_json.h"
+#include "proto/pdpb.pb.h"
+
+namespace rutile::cmd {
+namespace {
+
+using Json = nlohmann::json;
+
+struct NodeAnswer {
+  std::string name = {};
+  std::string address = {};
+  std::string text = {};   // Its status.
+  Json status = {};        // The same; null: it did not answer.
+  std::string error = {};  // Why.
+};
+
+std::vector<NodeAnswer> ParseAnswers(std::vector<MemberAnswer> members) {
+  std::vector<NodeAnswer> nodes;
+  for (MemberAnswer& member : members) {
+    NodeAnswer& node = nodes.emplace_back();
+    node.name = std::move(member.name);
+    node.address = std::move(member.address);
+    if (member.status.ok()) {
+      node.text = std::move(member.status).value();
+      node.status = ParseJson<Json>(node.text);
+    } else {
+      node.error = member.status.status().message();
+    }
+  }
+  return nodes;
+}
+
+// Returns what deserves attention but does not make the cluster unhealthy. Nodes of earlier
+// versions report none of it.
+std::vector<std::string> StatusWarnings(const std::vector<NodeAnswer>& nodes,
+                                        const node::Health& health) {
+  std::vector<std::string> warnings = DescribeWarnings(health);
+  std::map<std::string, std::uint64_t> unsupported;
+  for (const NodeAnswer& node : nodes) {
+    if (node.status.is_null()) continue;
+    for (const Json& warning : node.status.value("warnings", Json::array())) {
+      warnings.push_back("node " + node.name + ": " + warning.get<std::string>());
+    }
+    for (const Json& call : node.status.value("unsupported_calls", Json::array())) {
+      unsupported[call["call"].get<std::string>()] += call["count"].get<std::uint64_t>();
+    }
+  }
+  for (const auto& [call, count] : unsupported) {
+    warnings.push_back("unsupported call " + call + " was refused " +
+                       (count == 1 ? "once" : std::to_string(count) + " times"));
+  }
+  return warnings;
+}
+
+void PrintNodes(const std::vector<NodeAnswer>& nodes) {
+  for (const NodeAnswer& node : nodes) {
+    if (node.status.is_null()) {
+      std::printf("%-8s %-21s down\n", node.name.c_str(), node.address.c_str());
+      continue;
+    }
+    std::printf("%-8s %-21s up %.0f s, store %s, cluster %s\n", node.name.c_str(),
+                node.address.c_str(), node.status["uptime_seconds"].get<double>(),
+                node.status["store_id"].dump().c_str(), node.status["cluster_id"].dump().c_str());
+  }
+}
+
+// Nothing where every node knows all that there is, which is so but for the time of an upgrade.
+void PrintClusterVersion(const std::vector<NodeAnswer>& nodes) {
+  for (const NodeAnswer& node : nodes) {
+    if (node.status.is_null()) continue;
+    // Absent in answers of earlier versions.
+    const std::string held_by = node.status.value("cluster_version_held_by", "");
+    if (held_by.empty()) continue;
+    std::printf("cluster version %s, held by node %s\n",
+                node.status["cluster_version"].dump().c_str(), held_by.c_str());
+    return;
+  }
+}
+
+// The moment at which it was given out, by the clock of placement.
+std::string ToUtc(mvcc::Timestamp timestamp) {
+  const auto seconds = static_cast<std::time_t>(mvcc::PhysicalMillis(timestamp) / 1000);
+  std::tm utc = {};
+  ::gmtime_r(&seconds, &utc);
+  char text[32] = {};
+  std::strftime(text, sizeof text, "%Y-%m-%d %H:%M:%S UTC", &utc);
+  return text;
+}
+
+// How far versions that nobody sees any more are removed, on all nodes together.
+void PrintGarbage(const std::vector<NodeAnswer>& nodes) {
+  mvcc::Timestamp safe_point;
+  std::uint64_t removed = 0, waiting = 0;
+  for (const NodeAnswer& node : nodes) {
+    if (node.status.is_null()) continue;
+    // Absent in answers of earlier versions.
+    const Json garbage = node.status.value("garbage", Json::object());
+    safe_point = std::max(safe_point, mvcc::Timestamp(garbage.value("safe_point", 0UL)));
+    removed += garbage.value("records_removed", 0UL);
+    waiting += garbage.value("waiting_regions", 0UL);
+  }
+  if (safe_point.IsZero()) {
+    std::printf("\ngarbage of transactions: none is removed yet\n");
+    return;
+  }
+  std::printf(
+      "\ngarbage of transactions: up to %s; %llu records removed since the nodes started, "
+      "%llu regions to go\n",
+      ToUtc(safe_point).c_str(), static_cast<unsigned long long>(removed),
+      static_cast<unsigned long long>(waiting));
+}
+
+struct StatusFlags {
+  ClientFlags client = {};
+  bool as_json = false;
+  bool hot = false;
+  ReplicaChoice choice = {};
+  RegionKey key = {};
+};
+
+// The region that a key is in, if the flags name one.
+Status FindRegion(ClientSession& session, StatusFlags* flags) {
+  RUTILE_ASSIGN_OR_RETURN(const std::optional<std::string> place, flags->key.PlaceIn(session));
+  if (!place) return {};
+  pdpb::GetRegionRequest request;
+  request.set_region_key(*place);
+  RUTILE_ASSIGN_OR_RETURN(const auto response, session.Ask<pdpb::GetRegionResponse>(
+                                                   "/pdpb.PD/GetRegion", std::move(request)));
+  if (!response.has_region()) return Status(Code::kUnavailable, "placement knows no region there");
+  flags->choice.region = response.region().id();
+  return {};
+}
+
+int RunStatus(StatusFlags flags) {
+  flags.client.allows_mixed_clusters = true;
+  const auto session = ClientSession::Open(flags.client);
+  if (!session.ok()) return Fail(session.status());
+  if (Status status = FindRegion(*session.value(), &flags); !status.ok()) return Fail(status);
+  const node::StatusScope scope{.is_brief = !flags.as_json && !flags.choice.all,
+                                .region = RegionId(flags.choice.region.value_or(0))};
+  Result<ClusterHealth> cluster = AskHealth(*session.value(), flags.client, scope);
+  if (!cluster.ok()) return FailWithoutVerdict(cluster.status());
+  const node::Health health = cluster.value().health;
+  const std::vector<NodeAnswer> nodes = ParseAnswers(std::move(cluster).value().members);
+  const std::vector<std::string> warnings = StatusWarnings(nodes, health);
+  if (flags.as_json) {
+    Json out = {{"healthy", health.healthy()},
+                {"complaints", DescribeProblems(health)},
+                {"problems", ParseJson<Json>(node::HealthJson(health))["problems"]},
+                {"warnings", warnings}};
+    out["nodes"] = Json::array();
+    for (const NodeAnswer& node : nodes) {
+      Json entry = {{"name", node.name}, {"address", node.address}, {"status", node.status}};
+      if (!node.error.empty()) entry["error"] = node.error;
+      out["nodes"].push_back(std::move(entry));
+    }
+    std::printf("%s\n", DumpJson(out, 2).c_str());
+  } else {
+    PrintNodes(nodes);
+    PrintClusterVersion(nodes);
+    std::vector<ShownNode> shown;
+    for (const NodeAnswer& node : nodes) {
+      if (!node.status.is_null()) shown.push_back({.name = node.name, .status = node.text});
+    }
+    if (flags.hot) {
+      PrintHotRanges(shown);
+    } else if (!PrintReplicas(shown, flags.choice)) {
+      Fail(Status(Code::kNotFound, "region " + std::to_string(*flags.choice.region) +
+                                       ": no node that answers has a replica of it"));
+      return kExitUnreachable;
+    }
+    PrintGarbage(nodes);
+    PrintHealth(health, warnings);
+  }
+  return ExitCodeOf(health);
+}
+
+}  // namespace
+
+void AddStatus(CLI::App& app, int* exit_code) {
+  CLI::App* command = app.add_subcommand(
+      "status", "Members, leaders, regions and how far each replica is; exit code 4 if unhealthy");
+  auto flags = std::make_shared<StatusFlags>();
+  flags->client.AddTo(*command);
+  command->add_flag("--all", flags->choice.all, "List every region, however many there are");
+  CLI::Option* region = command->add_option("--region", flags->choice.region, "List only this one");
+  flags->key.AddTo(*command, "--key", "List only the region that has this key");
+  flags->client.AddKeyspaceTo(*command);
+  command->add_flag("--json", flags->as_json, "As JSON, with every region")
+      ->excludes(region)
+      ->excludes(command->get_option("--key"));
+  command
+      ->add_flag("--hot", flags->hot, "List the busiest ranges and keys instead, with their rates")
+      ->excludes(region)
+      ->excludes("--key")
+      ->excludes("--all")
+      ->excludes("--json");
+  command->callback([flags, exit_code] { *exit_code = RunStatus(*flags); });
+}
+
+}  // namespace rutile::cmd

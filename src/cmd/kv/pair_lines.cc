@@ -1,0 +1,106 @@
+#include "cmd/kv/pair_lines.h"
+
+#include <algorithm>
+#include <charconv>
+
+namespace rutile::cmd {
+
+TextLines::LoneCr LoneCrOf(TextFormat format) {
+  return format == TextFormat::kText ? TextLines::LoneCr::kIsAnError : TextLines::LoneCr::kEndsLine;
+}
+
+Result<std::unique_ptr<PairLines>> PairLines::Open(const std::string& path, TextFormat format,
+                                                   bool has_ttl) {
+  if (has_ttl && format == TextFormat::kText) {
+    return Status(Code::kInvalidArgument, "--ttl: with --format escaped or hex");
+  }
+  RUTILE_ASSIGN_OR_RETURN(auto lines, TextLines::Open(path, LoneCrOf(format)));
+  return std::unique_ptr<PairLines>(new PairLines(std::move(lines), format, has_ttl));
+}
+
+Status PairLines::Refuse(const std::string& why) const {
+  return Status(Code::kInvalidArgument, lines_->Where() + ": " + why);
+}
+
+Result<std::uint64_t> PairLines::TakeTtl(std::string_view* value) const {
+  const std::size_t tab = value->rfind('\t');
+  const std::string_view text =
+      value->substr(tab == std::string_view::npos ? value->size() : tab + 1);
+  std::uint64_t seconds = 0;
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), seconds);
+  if (error != std::errc() || end != text.data() + text.size()) {
+    return Refuse(
+        "expected a tab and a number of seconds behind the value, as `scan --ttl` has it");
+  }
+  *value = value->substr(0, tab);
+  return seconds;
+}
+
+// Taken for a part of the value, the seconds would be stored with it.
+Status PairLines::CheckNoTtl(std::string_view value) const {
+  const std::size_t tab = value.rfind('\t');
+  if (tab == std::string_view::npos || tab + 1 == value.size()) return {};
+  if (value.find_first_not_of("0123456789", tab + 1) != std::string_view::npos) return {};
+  return Refuse(
+      "a tab and a number behind the value: --ttl takes them as the seconds that are left, and "
+      "\\x09 is a tab within a value");
+}
+
+Result<std::pair<std::string_view, std::string_view>> PairLines::Part(std::string_view line) const {
+  const std::size_t tab = line.find('\t');
+  const std::size_t space = line.find(' ');
+  const std::size_t gap = tab == std::string_view::npos ? space : tab;
+  if (gap == std::string_view::npos) return Refuse("expected a key, a tab or space, and a value");
+  if (format_ == TextFormat::kText) {
+    if (std::min(tab, space) == 0) {
+      return Refuse(
+          "the line begins with a space or tab, expected a key; --format escaped takes "
+          "an empty one");
+    }
+    if (space < gap) {
+      return Refuse(
+          "a space and then a tab: which of them ends the key? With --format escaped the "
+          "tab does, and \\x09 is one within a value");
+    }
+  }
+  return std::pair(line.substr(0, gap), line.substr(gap + 1));
+}
+
+Result<std::optional<TimedPair>> PairLines::Next() {
+  while (true) {
+    RUTILE_ASSIGN_OR_RETURN(const std::optional<std::string> line, lines_->Next());
+    if (!line) return std::optional<TimedPair>();
+    // In the exact formats a tab parts two of anything, of nothing or spaces too.
+    const char* space = format_ == TextFormat::kText ? " \t\r" : " ";
+    if (line->find_first_not_of(space) == std::string::npos) continue;
+    RUTILE_ASSIGN_OR_RETURN(auto parts, Part(*line));
+    TimedPair found;
+    if (has_ttl_) {
+      RUTILE_ASSIGN_OR_RETURN(found.ttl_seconds, TakeTtl(&parts.second));
+    }
+    if (!has_ttl_ && format_ != TextFormat::kText) {
+      RUTILE_RETURN_IF_ERROR(CheckNoTtl(parts.second));
+    }
+    Result<std::string> key = ParseBytes(format_, parts.first);
+    if (!key.ok()) return key.status().WithContext(lines_->Where());
+    Result<std::string> value = ParseBytes(format_, parts.second);
+    if (!value.ok()) return value.status().WithContext(lines_->Where());
+    found.pair = {std::move(key).value(), std::move(value).value()};
+    return std::optional(std::move(found));
+  }
+}
+
+bool IsExactAsText(std::string_view key, std::string_view value) {
+  constexpr std::string_view kMarks[] = {"\xEF\xBB\xBF", "\xFF\xFE", "\xFE\xFF"};
+  // A key of nothing but CR may be the beginning of a blank line.
+  if (key.find_first_not_of('\r') == std::string_view::npos) return false;
+  if (key.find_first_of("\t \n") != std::string_view::npos) return false;
+  if (value.find('\n') != std::string_view::npos || value.ends_with('\r')) return false;
+  // Of a first line that would be an error.
+  const bool may_be_utf16 = key.substr(0, 2).find('\0') != std::string_view::npos;
+  if (may_be_utf16 && LooksLikeUtf16(std::string(key) + "\t" + std::string(value))) return false;
+  return std::none_of(std::begin(kMarks), std::end(kMarks),
+                      [&](std::string_view mark) { return key.starts_with(mark); });
+}
+
+}  // namespace rutile::cmd

@@ -1,0 +1,405 @@
+#include <fcntl.h>
+#include <signal.h>
+#include <sys/prctl.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <CLI/CLI.hpp>
+#include <cerrno>
+#include <cstdint>
+#include <cstdio>
+#include <cstdlib>
+#include <cstring>
+#include <filesystem>
+#include <fstream>
+#include <memory>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "cmd/client_session.h"
+#include "cmd/commands.h"
+#include "cmd/serve/free_port.h"
+#include "cmd/serve/tidb.h"
+#include "env/posix/posix_files.h"
+#include "proto/pdpb.pb.h"
+#include "schedule/region/region_splitter.h"
+#include "transport/h2/listen_address.h"
+
+namespace rutile::cmd {
+namespace {
+
+struct PlaygroundFlags {
+  int nodes = 3;
+  std::string dir = {};
+  int base_port = 0;
+  std::string api_version = "v1";
+  std::uint64_t region_bytes = node::RegionSplitter::Options().region_bytes;
+  std::string tidb = {};
+};
+
+struct Node {
+  std::string name;
+  int port = 0;
+  int status_port = 0;
+  pid_t pid = -1;
+
+  std::string address() const { return "127.0.0.1:" + std::to_string(port); }
+};
+
+constexpr const char* kPortsFile = "ports";
+
+// One that is not among `taken`, to which it is added: the system may name a free one twice.
+Result<int> AnotherFreePort(std::set<int>* taken) {
+  while (true) {
+    RUTILE_ASSIGN_OR_RETURN(const int port, FreePort());
+    if (taken->insert(port).second) return port;
+  }
+}
+
+std::string EndpointsOf(const std::vector<Node>& nodes) {
+  std::string endpoints;
+  for (const Node& node : nodes) endpoints += (endpoints.empty() ? "" : ",") + node.address();
+  return endpoints;
+}
+
+// Keeps a second playground out of `dir` for as long as the result lives.
+Result<std::unique_ptr<DirectoryLock>> LockPlayground(const std::string& dir) {
+  Result<std::unique_ptr<DirectoryLock>> lock = posix::PosixFileSystem(dir).Lock("playground.lock");
+  if (lock.status().code() != Code::kAlreadyExists) return lock;
+  return lock.status().WithContext("another playground is running on this --dir");
+}
+
+// Otherwise the playground would take whatever listens there for one of its own nodes.
+Status CheckPortsAreFree(const std::vector<Node>& nodes) {
+  for (const Node& node : nodes) {
+    for (const int port : {node.port, node.status_port}) {
+      if (FreePort(port).ok()) continue;
+      const Status why = rpc::ExplainBindFailure("127.0.0.1:" + std::to_string(port));
+      return Status(Code::kFailedPrecondition,
+                    "node " + node.name + " " + std::string(why.message()) +
+                        "; stop what uses that port, or choose other ports with --base-port");
+    }
+  }
+  return {};
+}
+
+// Returns the nodes with their ports, and records these in the directory. A restart keeps the
+// ports, so that clients find the cluster again, unless --base-port gives others.
+Result<std::vector<Node>> ChoosePorts(const PlaygroundFlags& flags, const std::string& dir) {
+  std::vector<Node> nodes;
+  const std::string path = dir + "/" + kPortsFile;
+  if (std::ifstream in(path); in) {
+    Node node;
+    while (in >> node.name >> node.port >> node.status_port) nodes.push_back(node);
+    if (nodes.empty()) return Status(Code::kInvalidArgument, path + ": names no node");
+  } else {
+    for (int i = 0; i < flags.nodes; ++i) nodes.push_back({.name = "n" + std::to_string(i + 1)});
+  }
+  std::set<int> taken;
+  std::string lines;
+  int next_port = flags.base_port;
+  for (Node& node : nodes) {
+    if (flags.base_port != 0) {
+      node.port = next_port++;
+      node.status_port = node.port + 100;
+    } else if (node.port == 0) {
+      RUTILE_ASSIGN_OR_RETURN(node.port, AnotherFreePort(&taken));
+      RUTILE_ASSIGN_OR_RETURN(node.status_port, AnotherFreePort(&taken));
+    }
+    lines +=
+        node.name + " " + std::to_string(node.port) + " " + std::to_string(node.status_port) + "\n";
+  }
+  RUTILE_RETURN_IF_ERROR(CheckPortsAreFree(nodes));
+  posix::PosixFileSystem files(dir);
+  RUTILE_RETURN_IF_ERROR(WriteFileAtomically(files, ".", kPortsFile, lines));
+  return nodes;
+}
+
+std::vector<std::string> ServeArguments(const Node& node, const std::vector<Node>& nodes,
+                                        const PlaygroundFlags& flags, const std::string& dir) {
+  std::string cluster;
+  for (const Node& member : nodes) {
+    cluster += (cluster.empty() ? "" : ",") + member.name + "=" + member.address();
+  }
+  return {"rutile", "serve", "--name", node.name, "--listen", node.address(), "--status-listen",
+          "127.0.0.1:" + std::to_string(node.status_port), "--data", dir + "/" + node.name,
+          "--cluster", cluster, "--api-version", flags.api_version, "--region-bytes",
+          std::to_string(flags.region_bytes),
+          // The machine is for other things, too.
+          "--block-cache-bytes", "67108864"};
+}
+
+// The child dies with its parent, and a Ctrl-C at the terminal reaches the parent only.
+pid_t Spawn(const std::string& program, const std::vector<std::string>& arguments,
+            const std::string& log_path) {
+  std::vector<char*> argv;
+  argv.reserve(arguments.size() + 1);
+  for (const std::string& argument : arguments) argv.push_back(const_cast<char*>(argument.c_str()));
+  argv.push_back(nullptr);
+  const int log = ::open(log_path.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0644);
+  const pid_t parent = ::getpid();
+  const pid_t pid = ::fork();
+  if (pid != 0) {
+    if (log >= 0) ::close(log);
+    return pid;
+  }
+  ::prctl(PR_SET_PDEATHSIG, SIGTERM);
+  if (::getppid() != parent) ::_exit(kExitFailed);
+  ::setpgid(0, 0);
+  sigset_t none;
+  sigemptyset(&none);
+  ::sigprocmask(SIG_SETMASK, &none, nullptr);
+  if (log >= 0) {
+    ::dup2(log, STDOUT_FILENO);
+    ::dup2(log, STDERR_FILENO);
+  }
+  ::execvp(program.c_str(), argv.data());
+  ::_exit(127);
+}
+
+// Returns an error with the last line of its log if a node has exited.
+Status CheckStillRunning(std::vector<Node>& nodes, const std::string& dir) {
+  for (Node& node : nodes) {
+    if (node.pid > 0 && ::waitpid(node.pid, nullptr, WNOHANG) != node.pid) continue;
+    node.pid = -1;
+    std::ifstream log(dir + "/" + node.name + ".log");
+    std::string last;
+    for (std::string line; std::getline(log, line);) last = line;
+    return Status(Code::kFailedPrecondition, "node " + node.name + " has exited: " + last);
+  }
+  return {};
+}
+
+// Returns once all nodes accept connections, or as soon as one has exited or a signal has come.
+Status WaitListening(std::vector<Node>& nodes, const std::string& dir, const sigset_t& signals) {
+  const timespec pause{.tv_sec = 0, .tv_nsec = 50'000'000};
+  for (const Node& node : nodes) {
+    while (!rpc::AcceptsConnections(node.address(), Seconds(1))) {
+      RUTILE_RETURN_IF_ERROR(CheckStillRunning(nodes, dir));
+      if (::sigtimedwait(&signals, nullptr, &pause) > 0) {
+        return Status(Code::kUnavailable, "interrupted");
+      }
+    }
+  }
+  return CheckStillRunning(nodes, dir);
+}
+
+// Ready when a write went through, placement has a leader, and all nodes answer.
+Status WaitReady(const std::vector<Node>& nodes, bool has_keyspaces) {
+  ClientFlags flags;
+  if (has_keyspaces) flags.keyspace = "DEFAULT";
+  flags.endpoints = EndpointsOf(nodes);
+  flags.timeout_ms = 30'000;
+  RUTILE_ASSIGN_OR_RETURN(const auto session, ClientSession::Open(flags));
+  // Nobody can say where a keyspace is before placement has a leader.
+  constexpr int kTries = 600;
+  Status found = session->UseKeyspace();
+  for (int i = 0; !found.ok() && i < kTries; ++i) {
+    ::usleep(50'000);
+    found = session->UseKeyspace();
+  }
+  RUTILE_RETURN_IF_ERROR(found);
+  RUTILE_RETURN_IF_ERROR(client::Await(session->client(), &client::RawClient::Delete,
+                                       "\xff\xffrutile-playground-ready"));
+  // The write needed a majority of the keys' region only; placement elects its leader by itself.
+  const auto knows_leader = [&](const Node& node) {
+    const Result<std::string> answer =
+        session->Call(node.address(), "/pdpb.PD/GetMembers", {}, Seconds(1));
+    pdpb::GetMembersResponse members;
+    return answer.ok() && members.ParseFromString(answer.value()) && members.has_leader();
+  };
+  for (const Node& node : nodes) {
+    for (int i = 0; !knows_leader(node); ++i) {
+      if (i == kTries) {
+        return Status(Code::kUnavailable, "node " + node.name + " knows no leader of placement");
+      }
+      ::usleep(50'000);
+    }
+  }
+  return {};
+}
+
+// Returns when it takes clients, has ended, or a signal has come.
+Status StartTidb(const std::string& program, const std::vector<Node>& nodes, const std::string& dir,
+                 const sigset_t& signals, Node* process) {
+  constexpr int kUsualSqlPort = 4000;
+  std::set<int> taken;
+  LocalTidb tidb{.program = program, .dir = dir, .port = kUsualSqlPort};
+  if (!FreePort(kUsualSqlPort).ok()) {
+    RUTILE_ASSIGN_OR_RETURN(tidb.port, AnotherFreePort(&taken));
+  }
+  RUTILE_ASSIGN_OR_RETURN(tidb.status_port, AnotherFreePort(&taken));
+  RUTILE_ASSIGN_OR_RETURN(const std::vector<std::string> arguments,
+                          tidb.Prepare(EndpointsOf(nodes)));
+  std::printf("starting TiDB; its log is %s\n", tidb.log_path().c_str());
+  std::fflush(stdout);
+  *process = {.name = "tidb", .port = tidb.port, .pid = Spawn(program, arguments, tidb.log_path())};
+  const timespec pause{.tv_sec = 0, .tv_nsec = 100'000'000};
+  while (!tidb.IsReady()) {
+    if (::sigtimedwait(&signals, nullptr, &pause) > 0) {
+      return Status(Code::kUnavailable, "interrupted");
+    }
+    if (process->pid > 0 && ::waitpid(process->pid, nullptr, WNOHANG) != process->pid) continue;
+    process->pid = -1;
+    return Status(Code::kUnavailable, "TiDB has ended; " + tidb.log_path() + " says why");
+  }
+  return {};
+}
+
+void StopAll(std::vector<Node>& nodes, int signal) {
+  for (const Node& node : nodes) {
+    if (node.pid > 0) ::kill(node.pid, signal);
+  }
+}
+
+// Waits for the children to end; a signal meanwhile kills them.
+void WaitStopped(std::vector<Node>& nodes, const sigset_t& signals) {
+  bool killed = false;
+  while (true) {
+    bool running = false;
+    for (Node& node : nodes) {
+      if (node.pid > 0 && ::waitpid(node.pid, nullptr, WNOHANG) == node.pid) node.pid = -1;
+      running |= node.pid > 0;
+    }
+    if (!running) return;
+    const timespec pause{.tv_sec = 0, .tv_nsec = 50'000'000};
+    if (::sigtimedwait(&signals, nullptr, &pause) > 0 && !killed) {
+      killed = true;
+      StopAll(nodes, SIGKILL);
+    }
+  }
+}
+
+void TellOfEnded(std::vector<Node>& nodes, const std::string& dir) {
+  for (Node& node : nodes) {
+    if (node.pid <= 0 || ::waitpid(node.pid, nullptr, WNOHANG) != node.pid) continue;
+    node.pid = -1;
+    std::printf("node %s has ended; see %s/%s.log\n", node.name.c_str(), dir.c_str(),
+                node.name.c_str());
+    std::fflush(stdout);
+  }
+}
+
+void PrintWhere(const std::vector<Node>& nodes, const std::string& dir, bool ephemeral,
+                const char* keyspace, const Node& tidb) {
+  const std::string endpoints = EndpointsOf(nodes);
+  std::printf("\n%zu nodes are up:\n", nodes.size());
+  for (const Node& node : nodes) {
+    std::printf("  %-4s clients %s  status http://127.0.0.1:%d/  pid %d  log %s/%s.log\n",
+                node.name.c_str(), node.address().c_str(), node.status_port,
+                static_cast<int>(node.pid), dir.c_str(), node.name.c_str());
+  }
+  std::printf("\nTiKV clients connect to placement at  %s\n", endpoints.c_str());
+  std::printf(
+      "from a shell:\n  export RUTILE_ENDPOINTS=%s\n  rutile put%s hello world && rutile get%s "
+      "hello && rutile status\n",
+      endpoints.c_str(), keyspace, keyspace);
+  if (tidb.pid > 0) {
+    std::printf("\nTiDB is up:  pid %d  log %s/tidb.log\n  mysql -h 127.0.0.1 -P %d -u root test\n",
+                static_cast<int>(tidb.pid), dir.c_str(), tidb.port);
+  }
+  std::printf("\ndata in %s%s; Ctrl-C stops\n", dir.c_str(),
+              ephemeral ? " (removed at the end)" : "");
+  std::fflush(stdout);
+}
+
+// Whether the cluster has keyspaces.
+Result<bool> CheckFlags(const PlaygroundFlags& flags) {
+  if (flags.nodes < 1 || flags.nodes > 7) return Status(Code::kInvalidArgument, "--nodes: 1 to 7");
+  if (flags.base_port < 0 || flags.base_port > 65'000) {
+    return Status(Code::kInvalidArgument, "--base-port " + std::to_string(flags.base_port) +
+                                              ": 1 to 65000, or 0 for any that are free");
+  }
+  const Result<codec::ApiVersion> api = codec::ParseApiVersion(flags.api_version);
+  if (!api.ok()) return api.status().WithContext("--api-version");
+  const bool has_keyspaces = api.value() == codec::ApiVersion::kV2;
+  if (flags.tidb.empty()) return has_keyspaces;
+  if (has_keyspaces) return Status(Code::kInvalidArgument, "--tidb needs --api-version v1");
+  RUTILE_RETURN_IF_ERROR(LocalTidb::CheckProgram(flags.tidb));
+  return false;
+}
+
+int RunPlayground(const PlaygroundFlags& flags) {
+  const Result<bool> checked = CheckFlags(flags);
+  if (!checked.ok()) return Fail(checked.status());
+  const bool has_keyspaces = checked.value();
+  std::string dir = flags.dir;
+  const bool ephemeral = dir.empty();
+  std::error_code error;
+  if (ephemeral) {
+    char pattern[] = "/tmp/rutile-playground-XXXXXX";
+    if (::mkdtemp(pattern) == nullptr) {
+      return Fail(Status(Code::kIoError, std::string(pattern) + ": " + std::strerror(errno)));
+    }
+    dir = pattern;
+  } else if (std::filesystem::create_directories(dir, error); error) {
+    return Fail(Status(Code::kFailedPrecondition, "--dir " + dir + ": " + error.message()));
+  }
+  const Result<std::unique_ptr<DirectoryLock>> lock = LockPlayground(dir);
+  Result<std::vector<Node>> chosen = lock.ok() ? ChoosePorts(flags, dir) : lock.status();
+  if (!chosen.ok() && ephemeral) std::filesystem::remove_all(dir, error);
+  if (!chosen.ok()) return Fail(chosen.status());
+  std::vector<Node> nodes = std::move(chosen).value();
+
+  sigset_t signals;
+  sigemptyset(&signals);
+  for (const int signal : {SIGINT, SIGTERM}) sigaddset(&signals, signal);
+  pthread_sigmask(SIG_BLOCK, &signals, nullptr);
+  for (Node& node : nodes) {
+    node.pid = Spawn("/proc/self/exe", ServeArguments(node, nodes, flags, dir),
+                     dir + "/" + node.name + ".log");
+  }
+  Status ready = WaitListening(nodes, dir, signals);
+  if (ready.ok()) ready = WaitReady(nodes, has_keyspaces);
+  std::vector<Node> above(1);  // TiDB, which needs the cluster until it has stopped.
+  if (ready.ok() && !flags.tidb.empty()) {
+    ready = StartTidb(flags.tidb, nodes, dir, signals, &above[0]);
+  }
+  if (ready.ok()) {
+    PrintWhere(nodes, dir, ephemeral, has_keyspaces ? " --keyspace DEFAULT" : "", above[0]);
+    // It goes on without what ends by itself.
+    const timespec pause{.tv_sec = 0, .tv_nsec = 200'000'000};
+    while (::sigtimedwait(&signals, nullptr, &pause) < 0) {
+      TellOfEnded(nodes, dir);
+      TellOfEnded(above, dir);
+    }
+    std::printf("stopping\n");
+    std::fflush(stdout);
+  }
+  for (std::vector<Node>* processes : {&above, &nodes}) {
+    StopAll(*processes, SIGTERM);
+    WaitStopped(*processes, signals);
+  }
+  if (!ready.ok()) {
+    std::fprintf(stderr, "the logs are in %s\n", dir.c_str());
+    return Fail(
+        Status(Code::kUnavailable, "the cluster did not come up: " + std::string(ready.message())));
+  }
+  if (ephemeral) std::filesystem::remove_all(dir, error);
+  return kExitOk;
+}
+
+}  // namespace
+
+void AddPlayground(CLI::App& app, int* exit_code) {
+  CLI::App* command =
+      app.add_subcommand("playground", "Run a cluster on this machine, one process a node");
+  auto flags = std::make_shared<PlaygroundFlags>();
+  command->add_option("--nodes", flags->nodes, "How many nodes")->capture_default_str();
+  command->add_option("--dir", flags->dir,
+                      "Where the data are; starts again from there (default: a new directory "
+                      "that is removed at the end)");
+  command->add_option("--base-port", flags->base_port,
+                      "Nodes listen from this port on, their status pages 100 above (default: any "
+                      "that are free)");
+  command->add_option("--api-version", flags->api_version, "Of the keys: v1, or v2 with keyspaces")
+      ->capture_default_str();
+  command->add_option("--region-bytes", flags->region_bytes, "As for `rutile serve`")
+      ->capture_default_str();
+  command->add_option("--tidb", flags->tidb, "Also start this tidb-server, for SQL on the cluster");
+  command->callback([flags, exit_code] { *exit_code = RunPlayground(*flags); });
+}
+
+}  // namespace rutile::cmd

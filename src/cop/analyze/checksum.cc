@@ -1,0 +1,57 @@
+// ADMIN CHECKSUM TABLE: the CRC-64 of each pair, all joined by XOR.
+#include "codec/crc64.h"
+#include "cop/codec/request_parser.h"
+#include "cop/job.h"
+#include "proto/tipb.pb.h"
+
+namespace rutile::cop {
+namespace {
+
+class ChecksumJob final : public Job {
+ public:
+  ChecksumJob(const tipb::ChecksumRewriteRule& rule, Reservation strings)
+      : strings_(std::move(strings)),
+        new_prefix_(rule.new_prefix()),
+        old_prefix_bytes_(rule.old_prefix().size()),
+        old_prefix_crc_(codec::Crc64(rule.old_prefix())) {}
+
+  // A restored table is summed up as it was under its former id.
+  void Take(std::string_view key, std::string_view value, mvcc::Timestamp /*commit*/) override {
+    if (!key.starts_with(new_prefix_)) {
+      lacks_prefix_ = true;
+      return;
+    }
+    key.remove_prefix(new_prefix_.size());
+    sums_.set_checksum(sums_.checksum() ^ codec::Crc64(value, codec::Crc64(key, old_prefix_crc_)));
+    sums_.set_total_kvs(sums_.total_kvs() + 1);
+    sums_.set_total_bytes(sums_.total_bytes() + old_prefix_bytes_ + key.size() + value.size());
+  }
+
+  Result<std::string> Finish() override {
+    if (!lacks_prefix_) return sums_.SerializeAsString();
+    return Status(Code::kInvalidArgument,
+                  "a key lacks the prefix that the checksum's rule replaces");
+  }
+
+ private:
+  const Reservation strings_;
+  const std::string new_prefix_;
+  const std::size_t old_prefix_bytes_;
+  const std::uint64_t old_prefix_crc_;
+  tipb::ChecksumResponse sums_;
+  bool lacks_prefix_ = false;
+};
+
+}  // namespace
+
+Result<JobPtr> MakeChecksumJob(std::string_view request, const Resources& resources) {
+  tipb::ChecksumRequest parsed;
+  RUTILE_ASSIGN_OR_RETURN(ParsedMemory memory, ParseRequest(request, resources.memory, &parsed));
+  if (parsed.algorithm() != tipb::Crc64_Xor) {
+    return Status(Code::kUnimplemented,
+                  "checksum algorithm " + std::to_string(parsed.algorithm()) + " is not supported");
+  }
+  return JobPtr(std::make_unique<ChecksumJob>(parsed.rule(), std::move(memory.strings)));
+}
+
+}  // namespace rutile::cop

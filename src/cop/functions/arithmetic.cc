@@ -1,0 +1,184 @@
+// + - * / DIV % ABS and the minus sign.
+#include <cmath>
+#include <functional>
+
+#include "cop/expr/signatures.h"
+
+namespace rutile::cop {
+namespace {
+
+std::nullopt_t Overflow(const Function& call, std::string_view type, std::string_view of) {
+  return call.context().Fail(SqlError::OutOfRange(type, of));
+}
+
+// --- Integers are computed wide, and must then fit.
+
+Wide WideArgument(const Function& call, std::size_t place, Int bits) {
+  return Widen(bits, call.argument_type(place));
+}
+
+bool HasUnsignedArgument(const Function& call) {
+  return call.argument_type(0).is_unsigned || call.argument_type(1).is_unsigned;
+}
+
+std::optional<Int> FitInt(const Function& call, Wide value, bool is_unsigned, std::string_view of) {
+  const bool fits =
+      is_unsigned ? value >= 0 && value <= UINT64_MAX : value >= INT64_MIN && value <= INT64_MAX;
+  if (fits) return static_cast<Int>(value);
+  return Overflow(call, is_unsigned ? "BIGINT UNSIGNED" : "BIGINT", of);
+}
+
+std::optional<Int> PlusInt(const Function& call, const Int& a, const Int& b) {
+  return FitInt(call, WideArgument(call, 0, a) + WideArgument(call, 1, b),
+                HasUnsignedArgument(call), "a sum");
+}
+
+std::optional<Int> MinusInt(const Function& call, const Int& a, const Int& b) {
+  const bool is_unsigned =
+      HasUnsignedArgument(call) && !call.context().session().subtracts_signed();
+  return FitInt(call, WideArgument(call, 0, a) - WideArgument(call, 1, b), is_unsigned,
+                "a difference");
+}
+
+std::optional<Int> MultiplyInt(const Function& call, const Int& a, const Int& b) {
+  return FitInt(call, Wide{a} * b, /*is_unsigned=*/false, "a product");
+}
+
+// TiDB takes the bits of a negative factor for unsigned, too.
+std::optional<Int> MultiplyUnsigned(const Function& call, const Int& a, const Int& b) {
+  std::uint64_t product = 0;
+  if (__builtin_mul_overflow(static_cast<std::uint64_t>(a), static_cast<std::uint64_t>(b),
+                             &product)) {
+    return Overflow(call, "BIGINT UNSIGNED", "a product");
+  }
+  return static_cast<Int>(product);
+}
+
+std::optional<Int> DivideInt(const Function& call, const Int& a, const Int& b) {
+  if (b == 0) return call.context().NoteDivisionByZero();
+  return FitInt(call, WideArgument(call, 0, a) / WideArgument(call, 1, b),
+                HasUnsignedArgument(call), "a quotient");
+}
+
+std::optional<Int> ModInt(const Function& call, const Int& a, const Int& b) {
+  if (b == 0) return call.context().NoteDivisionByZero();
+  return static_cast<Int>(WideArgument(call, 0, a) % WideArgument(call, 1, b));
+}
+
+std::optional<Int> NegateInt(const Function& call, const Int& a) {
+  return FitInt(call, -WideArgument(call, 0, a), /*is_unsigned=*/false, "a negation");
+}
+
+std::optional<Int> AbsInt(const Function& call, const Int& a) {
+  return a < 0 && !call.argument_type(0).is_unsigned ? NegateInt(call, a) : a;
+}
+
+// --- Reals.
+
+template <class Operator>
+std::optional<double> OfReals(const Function& call, const double& a, const double& b) {
+  const double value = Operator()(a, b);
+  if (std::isfinite(value)) return value;
+  return Overflow(call, "DOUBLE", "a computation");
+}
+
+std::optional<double> DivideReal(const Function& call, const double& a, const double& b) {
+  if (b == 0) return call.context().NoteDivisionByZero();
+  return OfReals<std::divides<>>(call, a, b);
+}
+
+std::optional<double> ModReal(const Function& call, const double& a, const double& b) {
+  if (b == 0) return call.context().NoteDivisionByZero();
+  return std::fmod(a, b);
+}
+
+std::optional<double> AbsReal(const Function& /*call*/, const double& a) { return std::abs(a); }
+
+// --- Decimals.
+
+std::optional<Decimal> UnlessOverflow(const Function& call, const Decimal::Outcome& outcome,
+                                      std::string_view of) {
+  if (outcome.loss != Decimal::Loss::kOverflow) return outcome.value;
+  return Overflow(call, "DECIMAL", of);
+}
+
+std::optional<Decimal> PlusDecimal(const Function& call, const Decimal& a, const Decimal& b) {
+  return UnlessOverflow(call, Decimal::Add(a, b), "a sum");
+}
+
+std::optional<Decimal> MinusDecimal(const Function& call, const Decimal& a, const Decimal& b) {
+  return UnlessOverflow(call, Decimal::Add(a, -b), "a difference");
+}
+
+std::optional<Decimal> MultiplyDecimal(const Function& call, const Decimal& a, const Decimal& b) {
+  return UnlessOverflow(call, Decimal::Multiply(a, b), "a product");
+}
+
+std::optional<Decimal> Quotient(const Function& call, const Decimal& a, const Decimal& b) {
+  if (b.is_zero()) return call.context().NoteDivisionByZero();
+  const Decimal::Outcome quotient = Decimal::Divide(a, b, call.context().session().division_digits);
+  if (quotient.loss == Decimal::Loss::kTruncated) {
+    call.context().NoteLoss(SqlError::Truncated("DECIMAL", quotient.value.ToString()));
+  }
+  return UnlessOverflow(call, quotient, "a quotient");
+}
+
+std::optional<Decimal> DivideDecimal(const Function& call, const Decimal& a, const Decimal& b) {
+  const std::optional<Decimal> quotient = Quotient(call, a, b);
+  if (!quotient || quotient->scale() >= call.type().scale) return quotient;
+  return quotient->Rounded(call.type().scale);
+}
+
+std::optional<Int> DivideDecimalToInt(const Function& call, const Decimal& a, const Decimal& b) {
+  const std::optional<Decimal> quotient = Quotient(call, a, b);
+  if (!quotient) return std::nullopt;
+  return FitInt(call, quotient->ToInteger(), HasUnsignedArgument(call), "a quotient");
+}
+
+std::optional<Decimal> ModDecimal(const Function& call, const Decimal& a, const Decimal& b) {
+  if (b.is_zero()) return call.context().NoteDivisionByZero();
+  return Decimal::Remainder(a, b);
+}
+
+std::optional<Decimal> AbsDecimal(const Function& /*call*/, const Decimal& a) {
+  return a.is_negative() ? -a : a;
+}
+
+template <class T>
+std::optional<T> Negate(const Function& /*call*/, const T& a) {
+  return -a;
+}
+
+}  // namespace
+
+void AddArithmetic(Signatures* all) {
+  all->Add<Binary<PlusInt>>(tipb::PlusInt, "plus");
+  all->Add<Binary<OfReals<std::plus<>>>>(tipb::PlusReal, "plus");
+  all->Add<Binary<PlusDecimal>>(tipb::PlusDecimal, "plus");
+  all->Add<Binary<MinusInt>>(tipb::MinusInt, "minus");
+  all->Add<Binary<OfReals<std::minus<>>>>(tipb::MinusReal, "minus");
+  all->Add<Binary<MinusDecimal>>(tipb::MinusDecimal, "minus");
+  all->Add<Binary<MultiplyInt>>(tipb::MultiplyInt, "mul");
+  all->Add<Binary<MultiplyUnsigned>>(tipb::MultiplyIntUnsigned, "mul");
+  all->Add<Binary<OfReals<std::multiplies<>>>>(tipb::MultiplyReal, "mul");
+  all->Add<Binary<MultiplyDecimal>>(tipb::MultiplyDecimal, "mul");
+  all->Add<Binary<DivideReal>>(tipb::DivideReal, "div");
+  all->Add<Binary<DivideDecimal>>(tipb::DivideDecimal, "div");
+  all->Add<Binary<DivideInt>>(tipb::IntDivideInt, "intdiv");
+  all->Add<Binary<DivideDecimalToInt>>(tipb::IntDivideDecimal, "intdiv");
+  for (const int id : {tipb::ModInt, tipb::ModIntUnsignedUnsigned, tipb::ModIntUnsignedSigned,
+                       tipb::ModIntSignedUnsigned, tipb::ModIntSignedSigned}) {
+    all->Add<Binary<ModInt>>(id, "mod");
+  }
+  all->Add<Binary<ModReal>>(tipb::ModReal, "mod");
+  all->Add<Binary<ModDecimal>>(tipb::ModDecimal, "mod");
+  all->Add<Unary<AbsInt>>(tipb::AbsInt, "abs");
+  all->Add<Unary<AbsInt>>(tipb::AbsUInt, "abs");
+  all->Add<Unary<AbsReal>>(tipb::AbsReal, "abs");
+  all->Add<Unary<AbsDecimal>>(tipb::AbsDecimal, "abs");
+  all->Add<Unary<NegateInt>>(tipb::UnaryMinusInt, "unaryminus");
+  all->Add<Unary<Negate<double>>>(tipb::UnaryMinusReal, "unaryminus");
+  all->Add<Unary<Negate<Decimal>>>(tipb::UnaryMinusDecimal, "unaryminus");
+}
+
+}  // namespace rutile::cop

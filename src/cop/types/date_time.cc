@@ -1,0 +1,161 @@
+#include "cop/types/date_time.h"
+
+#include <cctz/civil_time.h>
+
+#include <algorithm>
+#include <array>
+#include <cstdio>
+
+namespace rutile::cop {
+namespace {
+
+constexpr int kMicroDigits = 6;
+constexpr int kMicros = 1'000'000;
+constexpr std::uint64_t kDateMark = 0b1110;  // In place of digits and type.
+
+int UnitOfDigits(int digits) {
+  constexpr std::array kUnits = {1'000'000, 100'000, 10'000, 1'000, 100, 10, 1};
+  return kUnits[static_cast<std::size_t>(digits)];
+}
+
+int BitsAt(std::uint64_t bits, int shift, int width) {
+  return static_cast<int>(bits >> shift & ((std::uint64_t{1} << width) - 1));
+}
+
+std::uint64_t Shifted(int field, int shift) { return static_cast<std::uint64_t>(field) << shift; }
+
+std::string ClockText(const Civil& clock, int digits) {
+  std::array<char, 64> text = {};
+  const int size = std::snprintf(text.data(), text.size(), "%02d:%02d:%02d.%06d", clock.hour,
+                                 clock.minute, clock.second, clock.microsecond);
+  return {text.data(), static_cast<std::size_t>(size - kMicroDigits + (digits == 0 ? -1 : digits))};
+}
+
+Decimal ClockNumber(Wide date, const Civil& clock, int digits) {
+  const Wide whole =
+      date * kMicros + Wide{clock.hour} * 10'000 + Wide{clock.minute} * 100 + clock.second;
+  return Decimal((whole * kMicros + clock.microsecond) / UnitOfDigits(digits), digits);
+}
+
+Civil ClockOf(Duration duration) {
+  const std::int64_t micros = std::abs(ToMicroseconds(duration));
+  const std::int64_t seconds = micros / kMicros;
+  return {.hour = static_cast<int>(seconds / 3600),
+          .minute = static_cast<int>(seconds / 60 % 60),
+          .second = static_cast<int>(seconds % 60),
+          .microsecond = static_cast<int>(micros % kMicros)};
+}
+
+}  // namespace
+
+bool Civil::IsValid() const {
+  if (year > 9999 || month > 12 || day > 31 || hour > 23 || minute > 59 || second > 59) {
+    return false;
+  }
+  return month == 0 || day == 0 || cctz::civil_day(year, month, day).day() == day;
+}
+
+Civil Civil::Plus(std::int64_t seconds) const {
+  const cctz::civil_second then =
+      cctz::civil_second(year, month, day, hour, minute, second) + seconds;
+  return {.year = static_cast<int>(then.year()),
+          .month = then.month(),
+          .day = then.day(),
+          .hour = then.hour(),
+          .minute = then.minute(),
+          .second = then.second(),
+          .microsecond = microsecond};
+}
+
+std::optional<Civil> Civil::Rounded(int digits) const {
+  const int unit = UnitOfDigits(digits);
+  Civil rounded = *this;
+  rounded.microsecond = (microsecond + unit / 2) / unit * unit;
+  if (rounded.microsecond < kMicros) return rounded;
+  rounded.microsecond = 0;
+  if (month != 0 && day != 0) return rounded.Plus(1);
+  rounded.month = rounded.day = 1;
+  rounded = rounded.Plus(1);
+  if (rounded.day != 1) return std::nullopt;
+  rounded.month = month;
+  rounded.day = day;
+  return rounded;
+}
+
+DateTime::DateTime(const Civil& civil, SqlType type, int digits)
+    : bits_(Shifted(civil.year, 50) | Shifted(civil.month, 46) | Shifted(civil.day, 41)) {
+  if (type == SqlType::kDate) {
+    bits_ |= kDateMark;
+    return;
+  }
+  bits_ |= Shifted(civil.hour, 36) | Shifted(civil.minute, 30) | Shifted(civil.second, 24) |
+           Shifted(civil.microsecond, 4) | Shifted(digits, 1) |
+           (type == SqlType::kTimestamp ? 1 : 0);
+}
+
+DateTime DateTime::Unpack(std::uint64_t packed, SqlType type, int digits) {
+  const int months = BitsAt(packed, 46, 17);
+  return DateTime({.year = months / 13,
+                   .month = months % 13,
+                   .day = BitsAt(packed, 41, 5),
+                   .hour = BitsAt(packed, 36, 5),
+                   .minute = BitsAt(packed, 30, 6),
+                   .second = BitsAt(packed, 24, 6),
+                   .microsecond = BitsAt(packed, 0, 20)},
+                  type, digits);
+}
+
+std::uint64_t DateTime::Pack() const {
+  const Civil at = civil();
+  return Shifted(at.year * 13 + at.month, 46) | Shifted(at.day, 41) | Shifted(at.hour, 36) |
+         Shifted(at.minute, 30) | Shifted(at.second, 24) | Shifted(at.microsecond, 0);
+}
+
+Civil DateTime::civil() const {
+  return {.year = BitsAt(bits_, 50, 14),
+          .month = BitsAt(bits_, 46, 4),
+          .day = BitsAt(bits_, 41, 5),
+          .hour = BitsAt(bits_, 36, 5),
+          .minute = BitsAt(bits_, 30, 6),
+          .second = BitsAt(bits_, 24, 6),
+          .microsecond = BitsAt(bits_, 4, 20)};
+}
+
+SqlType DateTime::type() const {
+  if ((bits_ & 0b1111) == kDateMark) return SqlType::kDate;
+  return (bits_ & 1) != 0 ? SqlType::kTimestamp : SqlType::kDateTime;
+}
+
+int DateTime::digits() const { return type() == SqlType::kDate ? 0 : BitsAt(bits_, 1, 3); }
+
+std::string DateTime::ToString() const {
+  const Civil at = civil();
+  std::array<char, 64> date = {};
+  std::snprintf(date.data(), date.size(), "%04d-%02d-%02d", at.year, at.month, at.day);
+  if (type() == SqlType::kDate) return date.data();
+  return std::string(date.data()).append(" ").append(ClockText(at, digits()));
+}
+
+Decimal DateTime::ToNumber() const {
+  if (is_zero()) return {};
+  const Civil at = civil();
+  const int date = at.year * 10'000 + at.month * 100 + at.day;
+  return type() == SqlType::kDate ? Decimal(date) : ClockNumber(date, at, digits());
+}
+
+Duration RoundDuration(Duration duration, int digits) {
+  const Duration unit = Microseconds(UnitOfDigits(digits));
+  const Duration raised = std::min(duration, Duration::max() - unit) + unit / 2;
+  return std::max(raised, Duration::min() + unit) - (raised % unit + unit) % unit;
+}
+
+std::string DurationToString(Duration duration, int digits) {
+  return std::string(duration < Duration() ? "-" : "").append(ClockText(ClockOf(duration), digits));
+}
+
+Decimal DurationToNumber(Duration duration, int digits) {
+  const Decimal number = ClockNumber(0, ClockOf(duration), digits);
+  return duration < Duration() ? -number : number;
+}
+
+}  // namespace rutile::cop

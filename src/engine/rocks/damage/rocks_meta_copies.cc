@@ -1,0 +1,85 @@
+#include "engine/rocks/damage/rocks_meta_copies.h"
+
+#include <rocksdb/env.h>
+
+#include <cstdint>
+#include <memory>
+#include <utility>
+#include <vector>
+
+#include "engine/rocks/damage/rocks_damage.h"
+#include "engine/rocks/rocks_status.h"
+
+namespace rutile::engine {
+namespace {
+
+constexpr char kCopyExtension[] = ".copy";
+
+std::string WithExtension(const std::string& path, const char* extension) {
+  return path.substr(0, path.rfind('.')) + extension;
+}
+
+// Copies are made below the encryption layer.
+rocksdb::Env& RawFiles() { return *rocksdb::Env::Default(); }
+
+// Keeps the file's inode, and its length if that is right, because RocksDB may be reading it.
+rocksdb::Status OverwriteSst(const std::string& path, const std::string& bytes) {
+  std::uint64_t size = 0;
+  if (!RawFiles().GetFileSize(path, &size).ok() || size != bytes.size()) {
+    return rocksdb::WriteStringToFile(&RawFiles(), bytes, path, /*should_sync=*/true);
+  }
+  std::unique_ptr<rocksdb::RandomRWFile> file;
+  rocksdb::Status status = RawFiles().NewRandomRWFile(path, &file, rocksdb::EnvOptions());
+  if (status.ok()) status = file->Write(0, bytes);
+  return status.ok() ? file->Sync() : status;
+}
+
+}  // namespace
+
+RocksMetaCopies::RocksMetaCopies(std::string directory, rocksdb::Env& env, Logger* logger)
+    : directory_(std::move(directory)), env_(env), logger_(logger) {}
+
+void RocksMetaCopies::Save(const std::string& sst) const {
+  std::string bytes;
+  if (!rocksdb::ReadFileToString(&RawFiles(), sst, &bytes).ok()) return;
+  // If the disk is full, the scrubber makes the copy later.
+  rocksdb::WriteStringToFile(&RawFiles(), bytes, WithExtension(sst, kCopyExtension))
+      .PermitUncheckedError();
+}
+
+void RocksMetaCopies::Refresh(const std::string& sst) const {
+  if (IsDamage(VerifySst(env_, WithExtension(sst, kCopyExtension)))) Save(sst);
+}
+
+void RocksMetaCopies::Remove(const std::string& sst) const {
+  RawFiles().DeleteFile(WithExtension(sst, kCopyExtension)).PermitUncheckedError();
+}
+
+bool RocksMetaCopies::Restore(const std::string& sst, const std::string& error) const {
+  const std::string copy = WithExtension(sst, kCopyExtension);
+  std::string bytes;
+  if (!VerifySst(env_, copy).ok() || !rocksdb::ReadFileToString(&RawFiles(), copy, &bytes).ok() ||
+      !OverwriteSst(sst, bytes).ok()) {
+    return false;
+  }
+  if (logger_ != nullptr) {
+    RUTILE_LOG(*logger_, kWarn, "the disk has damaged data, which were restored from a local copy",
+               {"file", sst}, {"error", error}, {"do", "check the disk"});
+  }
+  return true;
+}
+
+// A crash can leave the copy of an obsolete SST. RocksDB then deletes the restored SST as an
+// orphan, and the copy goes with it.
+void RocksMetaCopies::RestoreAll() const {
+  std::vector<std::string> names;
+  if (!RawFiles().GetChildren(directory_, &names).ok()) return;
+  for (const std::string& name : names) {
+    if (!name.ends_with(kCopyExtension)) continue;
+    const std::string sst = WithExtension(directory_ + "/" + name, ".sst");
+    const rocksdb::Status status = VerifySst(env_, sst);
+    if (IsDamage(status)) Restore(sst, status.ToString());
+  }
+}
+
+}  // namespace rutile::engine

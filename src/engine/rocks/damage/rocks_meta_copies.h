@@ -1,0 +1,41 @@
+#pragma once
+
+#include <string>
+
+#include "base/diagnostics/log.h"
+
+namespace rocksdb {
+class Env;
+}
+
+namespace rutile::engine {
+
+// Keeps a second copy of each SST of the meta column family, and repairs the SST from it.
+//
+// These SSTs hold the descriptors and applied positions of all replicas, so no peer can replace
+// one. They are small. The copy of 000012.sst is 000012.copy, byte for byte, so it is encrypted if
+// the SST is. Copies are not synced, and are verified before they are used.
+//
+// All calls are thread-safe, may block, and leave things as they are if they fail.
+class RocksMetaCopies {
+ public:
+  // `env` reads the database's files. It and `logger`, which may be null, outlive this object.
+  RocksMetaCopies(std::string directory, rocksdb::Env& env, Logger* logger);
+
+  // Copies an SST that has just been written.
+  void Save(const std::string& sst) const;
+  // Copies an intact SST unless its copy is intact too.
+  void Refresh(const std::string& sst) const;
+  void Remove(const std::string& sst) const;
+  // Overwrites a damaged SST with its copy, and returns whether it did. Open readers keep working.
+  bool Restore(const std::string& sst, const std::string& error) const;
+  // Restores every SST that has a copy and is damaged or missing.
+  void RestoreAll() const;
+
+ private:
+  const std::string directory_;
+  rocksdb::Env& env_;
+  Logger* const logger_;
+};
+
+}  // namespace rutile::engine

@@ -1,0 +1,70 @@
+#include "kv/bulk/raw_export.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "codec/keys.h"
+#include "codec/memcomparable.h"
+#include "kv/raw/raw_value.h"
+#include "mvcc/keys.h"
+
+namespace rutile::kv {
+
+RawExport::RawExport(const engine::Snapshot& snapshot, const store::Region& region,
+                     ExportRequest request, bool is_encoded, std::uint64_t now_seconds)
+    : snapshot_(snapshot),
+      region_(region),
+      is_encoded_(is_encoded),
+      now_seconds_(now_seconds),
+      writer_(std::move(request)) {
+  const auto stored = [&](const std::string& key) {
+    return is_encoded_ && !key.empty() ? codec::EncodeMemcomparable(key) : key;
+  };
+  engine::Bounds bounds = store::BoundsOf(region);
+  bounds.upper = std::min(bounds.upper, codec::DataEndKey(stored(writer_.range().upper)));
+  bounds.is_bulk = true;
+  iterator_ = snapshot.NewIterator(engine::Family::kDefault, std::move(bounds));
+  iterator_->Seek(codec::DataKey(stored(writer_.range().lower)));
+}
+
+Result<bool> RawExport::IsOfTransaction(std::string_view engine_key) {
+  std::string_view rest = codec::UserKey(engine_key);
+  if (!codec::TakeMemcomparable(&rest) || rest.size() != engine::kVersionBytes) return false;
+  const std::string_view lock_key = engine_key.substr(0, engine_key.size() - rest.size());
+  if (versions_ == nullptr) versions_ = snapshot_.NewVersionCursor();
+  versions_->Seek(mvcc::VersionOfLockKey(lock_key, mvcc::kMaxTimestamp));
+  if (versions_->Valid()) return true;
+  RUTILE_RETURN_IF_ERROR(versions_->status());
+  RUTILE_ASSIGN_OR_RETURN(const auto lock, snapshot_.Get(engine::Family::kLock, lock_key));
+  // Without any record it may be one that collection has left.
+  return lock.has_value() || !DecodeRawValue(iterator_->value()).ok();
+}
+
+Result<bool> RawExport::Go(store::ReadTurn& turn) {
+  std::optional<std::string> decoded;
+  for (; iterator_->Valid(); iterator_->Next()) {
+    if (turn.IsOver()) return false;
+    turn.Step(iterator_->key().size() + iterator_->value().size());
+    std::string_view key = codec::UserKey(iterator_->key());
+    if (is_encoded_) {
+      decoded = codec::TakeMemcomparable(&key);
+      if (!decoded) return Status(Code::kCorruption, "a raw key is not in its comparable form");
+      key = *decoded;
+    } else {
+      RUTILE_ASSIGN_OR_RETURN(const bool is_of_transaction, IsOfTransaction(iterator_->key()));
+      if (is_of_transaction) continue;
+    }
+    if (writer_.is_full()) {
+      page().next = key;
+      return true;
+    }
+    RUTILE_ASSIGN_OR_RETURN(const RawValue raw, DecodeRawValue(iterator_->value()));
+    if (!raw.IsLive(now_seconds_)) continue;
+    writer_.Add({.key = key, .value = raw.value, .time = raw.expires_at});
+  }
+  RUTILE_RETURN_IF_ERROR(iterator_->status());
+  writer_.EndWith(region_, is_encoded_);
+  return true;
+}
+
+}  // namespace rutile::kv

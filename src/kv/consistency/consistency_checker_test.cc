@@ -1,0 +1,246 @@
+// Replicas that differ although all that is on disk can be read.
+
+#include "kv/consistency/consistency_checker.h"
+
+#include <gtest/gtest.h>
+
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <variant>
+
+#include "base/random.h"
+#include "codec/keys.h"
+#include "engine/testing/engines.h"
+#include "kv/gc/compaction_filter.h"
+#include "kv/raw/raw_value.h"
+#include "kv/region_marks.h"
+#include "mvcc/keys.h"
+#include "mvcc/records.h"
+#include "store/testing/simulated_stores.h"
+
+namespace rutile::kv {
+namespace {
+
+class ReplicasThatDiffer : public store::testing::SimulatedStores {
+ protected:
+  void Compare(bool has_unique_cluster_id = true) {
+    for (std::size_t i = 0; i < kStores; ++i) {
+      comparisons_[i] = std::make_shared<ReplicaComparison>(
+          ReplicaComparison::Parts{.store = store(i),
+                                   .executor = processes_[i].machine->NewExecutor("comparison"),
+                                   .clock = processes_[i].machine->clock(),
+                                   .logger = logger_},
+          ReplicaComparison::Options{
+              .slice_bytes = 200, .turn_bytes = 100, .has_unique_cluster_id = [=] {
+                return has_unique_cluster_id;
+              }});
+      comparisons_[i]->Start();
+    }
+  }
+  void PutSome(int count) {
+    for (int i = 0; i < count; ++i) {
+      std::optional<store::WriteOutcome> outcome;
+      Put(AwaitLeaderOf(0), 0, std::to_string(++puts_), EncodeRawValue(std::string(50, 'v'), 0),
+          [&](store::WriteOutcome found) { outcome = std::move(found); });
+      ASSERT_TRUE(world_.RunUntil([&] { return outcome.has_value(); }, Seconds(20)));
+      ASSERT_TRUE(std::holds_alternative<store::CommandResult>(*outcome));
+    }
+  }
+  std::string KeyOfPut(int put) const { return codec::DataKey(KeyOf(0) + std::to_string(put)); }
+  // As a disk that has lost a write, and says nothing.
+  void Lose(std::size_t i, int put) {
+    engine::WriteBatch batch;
+    batch.Delete(engine::Family::kDefault, KeyOfPut(put));
+    ASSERT_TRUE(processes_[i].engine->Write(batch).ok());
+  }
+  bool Has(std::size_t i, int put) {
+    const auto found = processes_[i].engine->Get(engine::Family::kDefault, KeyOfPut(put));
+    return found.ok() && found.value().has_value();
+  }
+  std::uint64_t Differences() const {
+    std::uint64_t all = 0;
+    for (const auto& one : comparisons_) all += one->totals().differences;
+    return all;
+  }
+
+  std::shared_ptr<ReplicaComparison> comparisons_[kStores];
+  int puts_ = 0;
+};
+
+TEST_F(ReplicasThatDiffer, AFollowerGetsItsDataAnew) {
+  Begin(1);
+  PutSome(20);
+  Compare();
+  const std::size_t leader = AwaitLeaderOf(0);
+  const std::size_t follower = (leader + 1) % kStores;
+  world_.RunFor(Seconds(60));
+  EXPECT_EQ(Differences(), 0u);
+  EXPECT_GT(comparisons_[leader]->totals().bytes, 20u * 50u);
+  Lose(follower, 17);
+  EXPECT_TRUE(world_.RunUntil([&] { return Has(follower, 17); }, Seconds(200)));
+  EXPECT_GT(Differences(), 0u);
+  EXPECT_TRUE(world_.RunUntil([&] { return store(follower).damage().empty(); }, Seconds(10)));
+  EXPECT_EQ(AwaitLeaderOf(0), leader);
+}
+
+TEST_F(ReplicasThatDiffer, ALeaderToo) {
+  Begin(1);
+  PutSome(5);
+  Compare();
+  const std::size_t leader = AwaitLeaderOf(0);
+  Lose(leader, 3);
+  EXPECT_TRUE(world_.RunUntil([&] { return Has(leader, 3); }, Seconds(200)));
+}
+
+// Two nodes that were emptied and founded the cluster again agree with each other, and lack what
+// the third has.
+TEST_F(ReplicasThatDiffer, WithADerivedClusterIdAReplicaThatNeverAgreedIsKept) {
+  Begin(1);
+  PutSome(5);
+  world_.RunFor(Seconds(1));
+  const std::size_t leader = AwaitLeaderOf(0);
+  const std::size_t survivor = (leader + 1) % kStores;
+  Lose(leader, 3);
+  Lose((leader + 2) % kStores, 3);
+  Compare(/*has_unique_cluster_id=*/false);
+  world_.RunFor(Seconds(400));
+  EXPECT_TRUE(Has(survivor, 3));
+  ASSERT_EQ(comparisons_[survivor]->Problems().size(), 1u);
+  EXPECT_EQ(comparisons_[survivor]->Problems().front().kind, "history_conflict");
+  EXPECT_TRUE(comparisons_[leader]->Problems().empty());
+
+  Lose(survivor, 3);
+  EXPECT_TRUE(
+      world_.RunUntil([&] { return comparisons_[survivor]->Problems().empty(); }, Seconds(200)));
+}
+
+TEST_F(ReplicasThatDiffer, WithADerivedClusterIdAReplicaThatHasAgreedIsRepaired) {
+  Begin(1);
+  PutSome(5);
+  Compare(/*has_unique_cluster_id=*/false);
+  world_.RunFor(Seconds(60));
+  const std::size_t follower = (AwaitLeaderOf(0) + 1) % kStores;
+  Lose(follower, 3);
+  EXPECT_TRUE(world_.RunUntil([&] { return Has(follower, 3); }, Seconds(200)));
+}
+
+// Each has what the other lacks.
+TEST_F(ReplicasThatDiffer, TwoThatDifferAreLeftAlone) {
+  Begin(1);
+  PutSome(20);
+  Compare();
+  const std::size_t leader = AwaitLeaderOf(0);
+  const std::size_t follower = (leader + 1) % kStores;
+  Lose(leader, 2);
+  Lose(follower, 17);
+  world_.RunFor(Seconds(400));
+  EXPECT_GT(Differences(), 0u);
+  EXPECT_FALSE(Has(leader, 2));
+  EXPECT_FALSE(Has(follower, 17));
+}
+
+// Its data and those that it was given are the same by birth.
+TEST_F(ReplicasThatDiffer, ACopyIsNoSecondWitness) {
+  Begin(1);
+  PutSome(5);
+  const std::size_t leader = AwaitLeaderOf(0);
+  const std::size_t copy = (leader + 1) % kStores;
+  const std::size_t other = (leader + 2) % kStores;
+  Lose(leader, 3);
+  processes_[copy].damage->push_back({.family = engine::Family::kDefault,
+                                      .first = KeyOfPut(1),
+                                      .last = KeyOfPut(1),
+                                      .what = "a bad block"});
+  ASSERT_TRUE(world_.RunUntil([&] { return !Has(copy, 3) && Has(copy, 1); }, Seconds(60)));
+  Compare();
+  world_.RunFor(Seconds(200));
+  EXPECT_GT(Differences(), 0u);
+  EXPECT_TRUE(Has(other, 3));
+}
+
+TEST_F(ReplicasThatDiffer, WritesMeanwhileAreNoDifference) {
+  Begin(1);
+  Compare();
+  for (int i = 0; i < 60; ++i) {
+    PutSome(10);
+    world_.RunFor(Milliseconds(500));
+  }
+  EXPECT_EQ(Differences(), 0u);
+  EXPECT_GT(comparisons_[AwaitLeaderOf(0)]->totals().bytes, 0u);
+}
+
+// An engine with the records of one region, and its compactions.
+struct OneReplica {
+  void Write(const engine::WriteBatch& batch) { engine.Write(batch); }
+  DataHash HashFrom(const DataPosition& from, std::size_t slice_bytes) {
+    const std::string begin = codec::DataKey(""), end = codec::DataEndKey("");
+    DataHasher hasher(
+        store::kFirstUserRegion,
+        {.snapshot = engine->GetSnapshot(),
+         .ranges = {{engine::Family::kDefault, begin, end}, {engine::Family::kWrite, begin, end}}},
+        from, slice_bytes);
+    while (true) {
+      const auto found = hasher.GoOn(50);
+      EXPECT_TRUE(found.ok());
+      if (found.value()) return *found.value();
+    }
+  }
+
+  engine::testing::EngineUnderTest engine{engine::testing::EngineKind::kMemory};
+  std::shared_ptr<GarbageFilter> filter = std::make_shared<GarbageFilter>(*engine);
+};
+
+engine::WriteBatch RandomRecords(SeededRandom& random) {
+  engine::WriteBatch batch;
+  for (int i = 0; i < 60; ++i) {
+    const std::string key(1, static_cast<char>('a' + random.Next() % 8));
+    const mvcc::Timestamp commit(2 + random.Next() % 100);
+    constexpr mvcc::Write::Kind kKinds[] = {mvcc::Write::Kind::kPut, mvcc::Write::Kind::kDelete,
+                                            mvcc::Write::Kind::kLock, mvcc::Write::Kind::kRollback};
+    mvcc::Write write{.kind = kKinds[random.Next() % 4],
+                      .start = mvcc::Timestamp(commit.value() - 1)};
+    if (write.kind == mvcc::Write::Kind::kPut) write.short_value = "value " + ToString(commit);
+    batch.Put(engine::Family::kWrite, mvcc::VersionKey(key, commit), mvcc::EncodeWrite(write));
+  }
+  const mvcc::Timestamp safe_point(random.Next() % 100);
+  batch.Put(engine::Family::kMeta, codec::SafePointKey(store::kFirstUserRegion),
+            EncodeMarks({.safe_point = safe_point}));
+  return batch;
+}
+
+// What compactions have left out here and not there is no difference, wherever slices end.
+TEST(DataHasher, PassesByGarbage) {
+  std::uint64_t dropped = 0;
+  for (std::uint64_t seed = 1; seed <= 40; ++seed) {
+    SeededRandom random(seed);
+    const engine::WriteBatch records = RandomRecords(random);
+    OneReplica lazy, tidy;
+    lazy.Write(records);
+    tidy.Write(records);
+    tidy.engine->SetFilter(tidy.filter);
+    store::Region region{.id = store::kFirstUserRegion,
+                         .peers = {{.id = PeerId(1), .store = StoreId(1)}}};
+    tidy.filter->Learn(region);
+    ASSERT_TRUE(tidy.engine->Flush().ok());
+    ASSERT_TRUE(tidy.engine->Compact(engine::Family::kWrite, {}).ok());
+    tidy.engine->SetFilter(nullptr);
+    dropped += tidy.filter->dropped();
+    DataPosition at;
+    do {
+      const std::size_t slice_bytes = 1 + random.Next() % 300;
+      const DataHash one = lazy.HashFrom(at, slice_bytes);
+      ASSERT_EQ(one, tidy.HashFrom(at, slice_bytes)) << "seed " << seed;
+      at = one.next;
+    } while (at != DataPosition());
+    engine::WriteBatch loss;
+    loss.Put(engine::Family::kWrite, mvcc::VersionKey("e", mvcc::Timestamp(200)), "");
+    tidy.Write(loss);
+    EXPECT_NE(lazy.HashFrom({}, 100'000), tidy.HashFrom({}, 100'000)) << "seed " << seed;
+  }
+  EXPECT_GT(dropped, 100u);
+}
+
+}  // namespace
+}  // namespace rutile::kv

@@ -1,0 +1,75 @@
+#include "kv/lock/lock_waits.h"
+
+#include <algorithm>
+
+#include "base/check.h"
+
+namespace rutile::kv {
+
+KeyHolders KeyHolders::Of(const mvcc::Lock& lock) {
+  if (lock.kind != mvcc::Lock::Kind::kShared) return {.starts = {lock.start}};
+  KeyHolders holders{.is_open = !lock.is_closed};
+  for (const mvcc::Lock& holder : lock.holders) holders.starts.push_back(holder.start);
+  return holders;
+}
+
+bool KeyHolders::Has(txn::Timestamp start) const { return std::ranges::count(starts, start) > 0; }
+
+std::vector<WaitId> LockWaits::Add(WaitId id, Wait wait, KeyHolders holders) {
+  const auto [added, is_new] = waits_.emplace(id, std::move(wait));
+  RUTILE_CHECK(is_new, "wait " + ToString(id) + " is there already");
+  const std::string& key = added->second.key;
+  Queue& queue = queues_[key];
+  queue.waiters.emplace(added->second.start, id);
+  return queue.holders == holders ? std::vector<WaitId>{id} : SetHolders(key, std::move(holders));
+}
+
+bool LockWaits::Remove(WaitId id) {
+  const auto found = waits_.find(id);
+  if (found == waits_.end()) return false;
+  const auto queue = queues_.find(found->second.key);
+  queue->second.waiters.erase({found->second.start, id});
+  if (queue->second.waiters.empty()) queues_.erase(queue);
+  waits_.erase(found);
+  return true;
+}
+
+const LockWaits::Wait* LockWaits::Find(WaitId id) const {
+  const auto found = waits_.find(id);
+  return found == waits_.end() ? nullptr : &found->second;
+}
+
+KeyHolders LockWaits::HoldersOf(const std::string& key) const {
+  const auto queue = queues_.find(key);
+  return queue == queues_.end() ? KeyHolders() : queue->second.holders;
+}
+
+std::vector<WaitId> LockWaits::SetHolders(const std::string& key, KeyHolders holders) {
+  std::vector<WaitId> waiting;
+  const auto queue = queues_.find(key);
+  if (queue == queues_.end() || queue->second.holders == holders) return waiting;
+  queue->second.holders = std::move(holders);
+  waiting.reserve(queue->second.waiters.size());
+  for (const auto& [start, id] : queue->second.waiters) waiting.push_back(id);
+  return waiting;
+}
+
+std::optional<WaitId> LockWaits::NextOf(const Queue& queue) {
+  const std::vector<txn::Timestamp>& holders = queue.holders.starts;
+  if (holders.empty() || queue.holders.is_open) return queue.waiters.begin()->second;
+  if (holders.size() > 1) return std::nullopt;
+  // Who shared the key with others that are gone, and wants it alone.
+  const auto own = queue.waiters.lower_bound({holders.front(), WaitId()});
+  if (own == queue.waiters.end() || own->first != holders.front()) return std::nullopt;
+  return own->second;
+}
+
+std::optional<WaitId> LockWaits::TakeNext(const std::string& key) {
+  const auto queue = queues_.find(key);
+  if (queue == queues_.end()) return std::nullopt;
+  const std::optional<WaitId> next = NextOf(queue->second);
+  if (next) Remove(*next);
+  return next;
+}
+
+}  // namespace rutile::kv

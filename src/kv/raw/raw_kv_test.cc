@@ -1,0 +1,144 @@
+#include "kv/raw/raw_kv.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <cstdint>
+#include <limits>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <variant>
+#include <vector>
+
+#include "kv/testing/raw_stores.h"
+
+namespace rutile::kv {
+namespace {
+
+using ::testing::StartsWith;
+
+constexpr std::uint64_t kLongest = std::numeric_limits<std::uint64_t>::max();
+
+class RawKvTest : public testing::RawStores {
+ protected:
+  // Lets the leader's wall clock show so many milliseconds after a full second, and then stand.
+  void FreezeAt(std::uint64_t millis) {
+    sim::SimClock& wall = clock(leader_);
+    wall.ThawWall();
+    SetWall(wall.WallMillis() / 1000 * 1000 + 1000 + millis);
+  }
+  void Advance(std::uint64_t millis) { SetWall(clock(leader_).WallMillis() + millis); }
+  void SetWall(std::uint64_t millis) {
+    sim::SimClock& wall = clock(leader_);
+    wall.ThawWall();
+    wall.JumpWall(static_cast<std::int64_t>(millis - wall.WallMillis()));
+    wall.FreezeWall();
+  }
+  // Seconds; -1: the key is absent.
+  std::int64_t TtlOf(const std::string& key) {
+    const auto answer = std::make_shared<Answer<RawTtl>>();
+    raw().GetTtl(Header(), key, Into(answer));
+    const auto ttl = std::get<RawTtl>(Await(answer));
+    return ttl.found ? static_cast<std::int64_t>(ttl.seconds) : -1;
+  }
+};
+
+TEST_F(RawKvTest, ATimeToLiveCountsFromTheStartOfTheSecond) {
+  for (const std::uint64_t begin : {0u, 1u, 500u, 999u}) {
+    SCOPED_TRACE(begin);
+    FreezeAt(begin);
+    MustPut("k", "v", 2);
+    EXPECT_EQ(2, TtlOf("k"));
+    Advance(1999 - begin);
+    EXPECT_EQ("v", Get("k"));
+    EXPECT_EQ(1, TtlOf("k")) << "zero would be for ever";
+    Advance(1);
+    EXPECT_EQ("absent", Get("k"));
+    EXPECT_EQ(-1, TtlOf("k"));
+  }
+}
+
+TEST_F(RawKvTest, TheLongestTimeToLiveIsForEver) {
+  for (const std::uint64_t ttl : {kLongest, kLongest - 1, std::uint64_t{1} << 63}) {
+    SCOPED_TRACE(ttl);
+    MustPut("k", "v", ttl);
+    Advance(std::uint64_t{1000} * 60 * 60 * 24 * 365 * 100);
+    EXPECT_EQ("v", Get("k"));
+    EXPECT_NE(-1, TtlOf("k"));
+    EXPECT_NE(0, TtlOf("k"));
+  }
+  const auto answer = std::make_shared<Answer<store::CommandResult>>();
+  raw().CompareAndSwap(
+      Header(), {.key = "k", .expected = "v", .value = "w", .ttl_seconds = kLongest}, Into(answer));
+  EXPECT_TRUE(std::get<store::CommandResult>(Await(answer)).swapped);
+  EXPECT_EQ("w", Get("k"));
+}
+
+TEST_F(RawKvTest, EmptyKeysAndValuesAreLikeOthers) {
+  EXPECT_EQ("absent", Get(""));
+  MustPut("", "");
+  MustPut("a", "");
+  EXPECT_EQ("", Get(""));
+  EXPECT_THAT(Show(Await(Scan({{"", ""}}, {.limit = 9}))), ::testing::ElementsAre("=", "a="));
+  EXPECT_EQ(0, TtlOf(""));
+  const auto deleted = std::make_shared<Answer<Done>>();
+  raw().Delete(Header(), {""}, Into(deleted));
+  EXPECT_EQ("none", ErrorOf(Await(deleted)));
+  EXPECT_EQ("absent", Get(""));
+  EXPECT_EQ("", Get("a"));
+}
+
+// What each call answers to a request that is wrong in itself.
+class RawRefusals : public RawKvTest {
+ protected:
+  template <class T, class Call>
+  std::string ErrorFrom(Call call) {
+    const auto answer = std::make_shared<Answer<T>>();
+    call(Into(answer));
+    return ErrorOf(Await(answer));
+  }
+
+  std::vector<std::string> ErrorsOf(std::size_t store) {
+    using Pairs = std::vector<KeyValue>;
+    RawKv& raw = *raw_[store];
+    const store::RequestHeader header = Header();
+    const std::string huge(RawLimits().max_key_bytes + 1, 'k');
+    return {
+        ErrorFrom<std::optional<std::string>>(
+            [&](auto done) { raw.Get(header, huge, std::move(done)); }),
+        ErrorFrom<Pairs>([&](auto done) {
+          raw.BatchGet(header, {"a", huge}, std::move(done));
+        }),
+        ErrorFrom<Pairs>([&](auto done) {
+          raw.Scan(header, {{"a", "b"}}, {.limit = 1'000'000}, std::move(done));
+        }),
+        ErrorFrom<RawTtl>([&](auto done) { raw.GetTtl(header, huge, std::move(done)); }),
+        ErrorFrom<RawChecksum>([&](auto done) {
+          raw.Checksum(header, {{"b", "a"}}, std::move(done));
+        }),
+        ErrorFrom<Done>([&](auto done) {
+          raw.Put(header, {{huge, "v"}}, std::move(done));
+        }),
+        ErrorFrom<Done>([&](auto done) { raw.Delete(header, {huge}, std::move(done)); }),
+        ErrorFrom<Done>([&](auto done) { raw.DeleteRange(header, "b", "a", std::move(done)); }),
+        ErrorFrom<store::CommandResult>([&](auto done) {
+          raw.CompareAndSwap(header, {.key = huge, .value = "v"}, std::move(done));
+        }),
+    };
+  }
+};
+
+// client-java looks for the leader with a request of which it only asks whether the answer has a
+// region error.
+TEST_F(RawRefusals, WhereTheRegionIsComesBeforeWhatIsWrongWithTheRequest) {
+  for (std::size_t i = 0; i < kStores; ++i) {
+    SCOPED_TRACE(i);
+    const std::string expected = i == leader_ ? "InvalidArgument" : "peer is not the leader";
+    EXPECT_THAT(ErrorsOf(i), ::testing::Each(StartsWith(expected)));
+  }
+}
+
+}  // namespace
+}  // namespace rutile::kv

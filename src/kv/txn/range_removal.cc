@@ -1,0 +1,49 @@
+#include "kv/txn/range_removal.h"
+
+#include <algorithm>
+#include <variant>
+
+namespace rutile::kv {
+
+std::optional<store::RegionError> RangeOutside(const store::Region& region,
+                                               const KeyBorders& range) {
+  if (region.Contains(range.lower) &&
+      (region.end_key.empty() || (!range.upper.empty() && range.upper <= region.end_key))) {
+    return std::nullopt;
+  }
+  return store::NotIn(region, range.lower);
+}
+
+std::optional<KeyBorders> Overlap(const store::Region& region, const KeyBorders& range) {
+  KeyBorders part{.lower = std::max(range.lower, region.start_key), .upper = range.upper};
+  const bool ends_first = part.upper.empty() || region.end_key < part.upper;
+  if (!region.end_key.empty() && ends_first) part.upper = region.end_key;
+  if (!part.upper.empty() && part.lower >= part.upper) return std::nullopt;
+  return part;
+}
+
+store::Command RemovalCommand(const KeyBorders& range) {
+  store::Command command;
+  for (const engine::Family family :
+       {engine::Family::kLock, engine::Family::kWrite, engine::Family::kDefault}) {
+    command.mutations.push_back({.kind = store::Mutation::Kind::kDeleteRange,
+                                 .family = family,
+                                 .key = range.lower,
+                                 .value = range.upper});
+  }
+  return command;
+}
+
+void RangeRemoval::End(RegionId region, TxnReply<RangeRemoved> reply) {
+  {
+    MutexLock lock(mutex_);
+    if (const auto* error = std::get_if<store::RegionError>(&reply)) {
+      failed_ = Status(Code::kUnavailable, "region " + ToString(region) + ": " + ToString(*error));
+    }
+    if (--left_ > 0) return;
+  }
+  if (failed_.ok()) return done_(RangeRemoved{});
+  done_(failed_);
+}
+
+}  // namespace rutile::kv

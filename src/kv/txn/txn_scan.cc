@@ -1,0 +1,121 @@
+#include "kv/txn/txn_scan.h"
+
+#include <algorithm>
+#include <iterator>
+#include <string>
+#include <variant>
+
+#include "codec/memcomparable.h"
+#include "kv/txn/txn_scheduler.h"
+#include "mvcc/backward_scanner.h"
+
+namespace rutile::kv {
+namespace {
+
+using Locks = txn::ConcurrencyManager::Locks;
+
+// Why a scan down from `upper` does not begin in the region: the keys right below it are another's.
+// An empty one is the region's end.
+std::optional<store::RegionError> UpperOutside(const store::Region& region,
+                                               const std::string& upper) {
+  if (upper.empty()) return std::nullopt;
+  const std::string border = codec::EncodeMemcomparable(upper);
+  if (border > region.start_key && (region.end_key.empty() || border <= region.end_key)) {
+    return std::nullopt;
+  }
+  return store::NotIn(region, upper);
+}
+
+std::unique_ptr<mvcc::Scanner> NewScanner(const store::ReadView& data, const TxnScan& scan,
+                                          const mvcc::View& view) {
+  mvcc::Scanner::Options options = {.lower = scan.reverse ? scan.end : scan.start,
+                                    .upper = scan.reverse ? scan.start : scan.end,
+                                    .view = view,
+                                    .key_only = scan.key_only,
+                                    .sample_step = scan.sample_step,
+                                    .within = store::BoundsOf(data)};
+  if (scan.reverse) {
+    return std::make_unique<mvcc::BackwardScanner>(data.snapshot, std::move(options));
+  }
+  return std::make_unique<mvcc::ForwardScanner>(data.snapshot, std::move(options));
+}
+
+const std::string& KeyOf(const mvcc::Scanner::Item& item) {
+  const auto* pair = std::get_if<mvcc::Scanner::Pair>(&item);
+  return pair != nullptr ? pair->key : std::get<mvcc::KeyIsLocked>(item).key;
+}
+
+// The locks in memory that are the region's, among what the engine has in a scan: each takes the
+// place of what its key has there.
+TxnKv::Items WithLocks(const store::Region& region, const TxnScan& scan, TxnKv::Items items,
+                       const Locks& locks) {
+  TxnKv::Items in_memory, all;
+  for (const auto& [key, lock] : locks) {
+    if (KeyOutside(region, key)) continue;
+    in_memory.emplace_back(mvcc::KeyIsLocked{.key = key, .lock = lock});
+  }
+  if (scan.reverse) std::reverse(in_memory.begin(), in_memory.end());
+  // Of two with the same key the first one is taken.
+  std::set_union(std::make_move_iterator(in_memory.begin()),
+                 std::make_move_iterator(in_memory.end()), std::make_move_iterator(items.begin()),
+                 std::make_move_iterator(items.end()), std::back_inserter(all),
+                 [&](const auto& a, const auto& b) {
+                   return scan.reverse ? KeyOf(b) < KeyOf(a) : KeyOf(a) < KeyOf(b);
+                 });
+  if (all.size() > scan.limit) all.erase(all.begin() + scan.limit, all.end());
+  return all;
+}
+
+}  // namespace
+
+std::optional<TxnReply<TxnKv::Items>> TxnWalk::Go(const store::ReadView& data,
+                                                  const mvcc::View& view, const Locks& locks) {
+  auto error =
+      scan_.reverse ? UpperOutside(data.region, scan_.start) : KeyOutside(data.region, scan_.start);
+  if (error) return *std::move(error);
+  NoteKey(data, scan_.start);
+  if (scanner_ == nullptr) scanner_ = NewScanner(data, scan_, view);
+  const Result<bool> is_all = GoOn(*data.turn);
+  if (!is_all.ok()) return is_all.status();
+  if (!is_all.value()) {
+    if (data.turn->is_first()) {
+      scanner_ = nullptr;
+      items_.clear();
+    }
+    return std::nullopt;
+  }
+  if (locks.empty()) return std::move(items_);
+  return WithLocks(data.region, scan_, std::move(items_), locks);
+}
+
+Result<bool> TxnWalk::GoOn(store::ReadTurn& turn) {
+  scanner_->Allow(turn.records_left());
+  while (items_.size() < scan_.limit) {
+    if (turn.IsOver()) return false;
+    Result<std::optional<mvcc::Scanner::Item>> next = scanner_->Next();
+    if (!next.ok() && store::ReadTurn::HasSkippedTooMany(next.status())) return false;
+    if (!next.ok()) return next.status();
+    if (!next.value()) return !scanner_->has_paused();
+    items_.push_back(*std::move(next).value());
+    CountItem(items_.back(), turn);
+  }
+  return true;
+}
+
+std::size_t HeapBytesOf(const mvcc::Lock& lock) {
+  std::size_t bytes = lock.primary.size() + (lock.short_value ? lock.short_value->size() : 0);
+  for (const std::string& key : lock.secondaries) bytes += sizeof(std::string) + key.size();
+  for (const mvcc::Lock& holder : lock.holders) bytes += sizeof(holder) + HeapBytesOf(holder);
+  return bytes;
+}
+
+void CountItem(const mvcc::Scanner::Item& item, store::ReadTurn& turn) {
+  const auto* pair = std::get_if<mvcc::Scanner::Pair>(&item);
+  const std::size_t bytes =
+      KeyOf(item).size() +
+      (pair != nullptr ? pair->value.size() : HeapBytesOf(std::get<mvcc::KeyIsLocked>(item).lock));
+  turn.Step(bytes);
+  turn.Keep(sizeof(item) + bytes);
+}
+
+}  // namespace rutile::kv

@@ -1,0 +1,206 @@
+#include "node/bootstrap/identity.h"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "codec/crc32c.h"
+#include "codec/integers.h"
+#include "wal/log_streams.h"
+
+namespace rutile::node {
+namespace {
+
+constexpr const char* kFileName = "IDENTITY";
+constexpr std::string_view kMagic = "rutile-data\n";
+
+// The oldest format that can say all of it.
+std::uint32_t FormatOf(const Identity& identity) {
+  if (identity.api != codec::ApiVersion::kV1) return 3;
+  return identity.log_streams == 1 ? 1 : 2;
+}
+
+// Where the directory has data, and of how many streams its log is.
+struct DataFound {
+  std::string file = {};  // Empty: it has none.
+  std::size_t log_streams = 1;
+};
+
+// Nothing if the directory is empty or missing. A disk of its own has lost+found from the start.
+Result<std::string> FirstFile(FileSystem& files, const std::string& directory) {
+  const Result<std::vector<std::string>> names = files.List(directory);
+  if (names.status().code() == Code::kNotFound) return std::string();
+  RUTILE_RETURN_IF_ERROR(names.status());
+  const auto first = std::ranges::find_if(
+      names.value(), [](const std::string& name) { return name != "lost+found"; });
+  return first == names.value().end() ? std::string() : directory + "/" + *first;
+}
+
+Result<DataFound> FindData(FileSystem& files) {
+  constexpr std::size_t kMostStreams = 64;  // More than a node may have.
+  DataFound found;
+  for (const char* directory : {"kv", "snapshot"}) {
+    RUTILE_ASSIGN_OR_RETURN(std::string file, FirstFile(files, directory));
+    if (!file.empty()) found.file = std::move(file);
+  }
+  for (std::size_t i = 0; i < kMostStreams; ++i) {
+    RUTILE_ASSIGN_OR_RETURN(std::string file,
+                            FirstFile(files, wal::StreamDirectory(wal::Options().directory, i)));
+    if (file.empty()) continue;
+    found = {.file = std::move(file), .log_streams = i + 1};
+  }
+  return found;
+}
+
+// Of a directory that is used for the first time.
+Result<Identity> NewIdentity(const ClusterSpec& spec, const std::string& name) {
+  const placement::Member* member = spec.Find(name);
+  if (member == nullptr) {
+    return Status(Code::kInvalidArgument,
+                  "--name " + name + ": the cluster's list has no node of that name");
+  }
+  return Identity{
+      .cluster = spec.id, .store = member->store, .name = name, .log_streams = 1, .api = spec.api};
+}
+
+}  // namespace
+
+Result<Identity> LoadIdentity(FileSystem& files) {
+  RUTILE_ASSIGN_OR_RETURN(const std::string bytes, files.ReadAll(kFileName));
+  const auto damaged = [](const std::string& what) {
+    return Status(Code::kCorruption,
+                  std::string(kFileName) + ": " + what +
+                      "; restore the file from a backup of this directory, or write it "
+                      "anew with `rutile serve --restore-identity`");
+  };
+  if (!std::string_view(bytes).starts_with(kMagic) || bytes.size() < kMagic.size() + 8) {
+    return damaged("this is not an identity file");
+  }
+  codec::Reader reader(std::string_view(bytes).substr(kMagic.size()));
+  const std::uint32_t checksum = reader.Fixed32();
+  if (codec::Crc32c(reader.rest()) != checksum) return damaged("it does not verify");
+  const std::uint32_t format = reader.Fixed32();
+  if (format > kDataFormat) {
+    return Status(Code::kFailedPrecondition,
+                  "the data directory has format " + std::to_string(format) +
+                      ", this version knows formats up to " + std::to_string(kDataFormat) +
+                      "; start the version that wrote it, or a newer one");
+  }
+  Identity identity;
+  identity.cluster = ClusterId(reader.Fixed64());
+  identity.store = StoreId(reader.Fixed64());
+  identity.name = reader.Bytes();
+  if (format > 1) identity.log_streams = reader.Varint();
+  const std::uint8_t api = format > 2 ? reader.Fixed8() : 1;
+  if (!reader.Done()) return damaged("wrong length");
+  if (api < 1 || api > 2) return damaged("it names no API version");
+  identity.api = static_cast<codec::ApiVersion>(api);
+  if (identity.log_streams == 0) return damaged("it knows no log");
+  return identity;
+}
+
+Status SaveIdentity(FileSystem& files, const Identity& identity) {
+  std::string body;
+  const std::uint32_t format = FormatOf(identity);
+  codec::PutFixed32(&body, format);
+  codec::PutFixed64(&body, identity.cluster.value());
+  codec::PutFixed64(&body, identity.store.value());
+  codec::PutBytes(&body, identity.name);
+  if (format > 1) codec::PutVarint(&body, identity.log_streams);
+  if (format > 2) codec::PutFixed8(&body, static_cast<std::uint8_t>(identity.api));
+  std::string bytes(kMagic);
+  codec::PutFixed32(&bytes, codec::Crc32c(body));
+  return WriteFileAtomically(files, ".", kFileName, bytes + body);
+}
+
+Status CheckIsEmpty(FileSystem& files) {
+  // A node writes nothing before its identity is on disk: these data had one.
+  RUTILE_ASSIGN_OR_RETURN(const DataFound data, FindData(files));
+  if (data.file.empty()) return {};
+  return Status(Code::kFailedPrecondition,
+                "the data directory holds data (" + data.file + ") but has lost its file " +
+                    kFileName +
+                    ", which says whose they are; restore the file from a backup of this "
+                    "directory, or write it anew with `rutile serve --restore-identity`; a new "
+                    "node needs an empty --data");
+}
+
+Result<Identity> EstablishIdentity(FileSystem& files, const ClusterSpec& spec,
+                                   const std::string& name) {
+  RUTILE_ASSIGN_OR_RETURN(const Identity wanted, NewIdentity(spec, name));
+  Result<Identity> found = LoadIdentity(files);
+  if (!found.ok()) {
+    if (found.status().code() != Code::kNotFound) return found.status();
+    RUTILE_RETURN_IF_ERROR(CheckIsEmpty(files));
+    RUTILE_RETURN_IF_ERROR(SaveIdentity(files, wanted));
+    return wanted;
+  }
+  const Identity& identity = found.value();
+  if (identity.name != name || identity.store != wanted.store) {
+    return Status(
+        Code::kFailedPrecondition,
+        "the data directory belongs to node " + identity.name + " (store " +
+            ToString(identity.store) + "), this is " + name + " (store " + ToString(wanted.store) +
+            "); give --data of the right node" +
+            (identity.name == name ? ". If this directory was first started alone or with another "
+                                     "--cluster list, it holds another cluster (" +
+                                         ToString(identity.cluster) +
+                                         "): move it aside, and the node joins with an empty one"
+                                   : ""));
+  }
+  if (identity.api != spec.api) {
+    const std::string held(ToString(identity.api));
+    return Status(Code::kFailedPrecondition,
+                  "the data directory holds keys of API version " + held + ", --api-version is " +
+                      std::string(ToString(spec.api)) + "; start it with --api-version " + held +
+                      ", or give another --data for a new cluster");
+  }
+  // A node on its own gets another token at every start; its directory knows better.
+  const bool is_of_cluster = identity.cluster == spec.id || identity.cluster == spec.earlier_id;
+  if (spec.members.size() > 1 && !is_of_cluster) {
+    return Status(Code::kFailedPrecondition,
+                  "the data directory belongs to cluster " + ToString(identity.cluster) +
+                      ", --cluster describes cluster " + ToString(spec.id) +
+                      "; give the list and token that the cluster began with, or another --data");
+  }
+  return identity;
+}
+
+Status CheckOwner(const Identity& identity, const ClusterSpec& spec, PeerId replica) {
+  for (const store::Region& region : spec.InitialRegions()) {
+    const store::Peer* owner = region.FindPeer(replica);
+    if (owner == nullptr || owner->store == identity.store) continue;
+    const auto member = std::ranges::find(spec.members, owner->store, &placement::Member::store);
+    return Status(Code::kFailedPrecondition,
+                  "the data directory has the log of node " + member->name + ", and an " +
+                      kFileName + " of node " + identity.name +
+                      "; give --data of the right node, " + "or remove " + kFileName +
+                      " and restore that of " + member->name +
+                      " (`rutile serve --restore-identity`)");
+  }
+  return {};
+}
+
+Result<Identity> RestoreIdentity(FileSystem& files, const ClusterSpec& spec,
+                                 const std::string& name) {
+  RUTILE_ASSIGN_OR_RETURN(Identity identity, NewIdentity(spec, name));
+  const Result<Identity> present = LoadIdentity(files);
+  if (present.ok()) {
+    return Status(Code::kFailedPrecondition,
+                  std::string(kFileName) + " is there and whole, of node " + present.value().name +
+                      "; start the node without --restore-identity");
+  }
+  const Code code = present.status().code();
+  if (code != Code::kNotFound && code != Code::kCorruption) return present.status();
+  RUTILE_ASSIGN_OR_RETURN(const DataFound data, FindData(files));
+  if (data.file.empty()) {
+    return Status(Code::kFailedPrecondition,
+                  "the data directory holds no data of any node; start a new one without "
+                  "--restore-identity");
+  }
+  identity.log_streams = data.log_streams;
+  RUTILE_RETURN_IF_ERROR(SaveIdentity(files, identity));
+  return identity;
+}
+
+}  // namespace rutile::node

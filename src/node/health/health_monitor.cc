@@ -1,0 +1,283 @@
+#include "node/health/health_monitor.h"
+
+#include <algorithm>
+#include <atomic>
+#include <utility>
+
+namespace rutile::node {
+namespace {
+
+constexpr Duration kHealthReportInterval = Seconds(1);
+// A pass takes one page of replicas and one of routes in each interval.
+constexpr Duration kPageInterval = Milliseconds(100);
+constexpr std::size_t kPageSize = 128;
+// Pages are larger for a while after a node has started or the cluster has become unhealthy,
+// because that is when the state of many regions changes.
+constexpr std::size_t kLargePageSize = 1024;
+constexpr Duration kLargePagesFor = Seconds(600);
+// A node that has started waits for passes of its own and of its leaders, so at first they follow
+// each other at once.
+constexpr Duration kFrequentPassesFor = Seconds(10);
+
+RegionLayout PlacementLayout(const std::optional<store::GateState>& gate) {
+  if (!gate) return {};
+  const store::Peer* leader = gate->region->FindPeer(gate->leader);
+  return RegionLayout::Of(*gate->region, leader == nullptr ? StoreId() : leader->store);
+}
+
+NodeHealthView& OwnView(HealthInput& input) {
+  return *std::ranges::find(input.nodes, input.self,
+                            [](const NodeHealthView& node) { return node.status.info.id; });
+}
+
+}  // namespace
+
+// The replicas of one page. Each fills its own slot on its own executor.
+struct HealthMonitor::Page {
+  std::size_t limit = 0;
+  std::vector<store::GateState> gates;
+  std::vector<std::optional<store::ReplicaStatus>> replicas;
+  std::atomic<std::size_t> outstanding = 0;
+};
+
+HealthMonitor::HealthMonitor(const Parts& parts)
+    : parts_(parts),
+      process_(parts.process | 1),
+      started_(parts.clock.Now()),
+      survey_(parts.store.id()),
+      progressed_at_(started_) {}
+
+void HealthMonitor::Start() {
+  parts_.executor.Post([this] { Tick(); });
+}
+
+void HealthMonitor::Tick() {
+  parts_.executor.PostAfter(kHealthReportInterval, [this] { Tick(); });
+  // A pass publishes when it finishes. A long one must not keep the node silent.
+  cursor_ ? Publish() : BeginPass();
+}
+
+void HealthMonitor::BeginPass() {
+  if (cursor_) return;
+  cursor_ = Cursor();
+  {
+    MutexLock lock(mutex_);
+    for (const auto& [store, received] : received_) {
+      cursor_->processes[store] = received.report.sent.process;
+    }
+  }
+  RequestPage();
+}
+
+void HealthMonitor::RequestPage() {
+  const std::optional<Duration> start = YoungestStart();
+  const auto page = std::make_shared<Page>();
+  const bool is_eventful =
+      (start && *start < kLargePagesFor) ||
+      (unhealthy_since_ && parts_.clock.Now() - *unhealthy_since_ < kLargePagesFor);
+  page->limit = is_eventful ? kLargePageSize : kPageSize;
+  if (cursor_->replicas_after) {
+    page->gates = parts_.store.Gates(*cursor_->replicas_after, page->limit);
+  }
+  if (page->gates.empty()) return SurveyPage(*page);
+  page->replicas.resize(page->gates.size());
+  page->outstanding = page->gates.size();
+  for (std::size_t i = 0; i < page->gates.size(); ++i) {
+    parts_.store.CollectStatus(page->gates[i].region->id,
+                               [this, page, i](std::optional<store::ReplicaStatus> status) {
+                                 page->replicas[i] = std::move(status);
+                                 if (--page->outstanding == 0)
+                                   parts_.executor.Post([this, page] { SurveyPage(*page); });
+                               });
+  }
+}
+
+void HealthMonitor::SurveyPage(const Page& page) {
+  const Instant now = parts_.clock.Now();
+  for (std::size_t i = 0; i < page.gates.size(); ++i) {
+    if (!page.replicas[i]) continue;
+    cursor_->data_bytes += parts_.placement.BytesOf(page.gates[i].region->id);
+    const store::ReplicaStatus& replica = *page.replicas[i];
+    survey_.AddReplica(replica, page.gates[i].whole,
+                       parts_.placement.FindRoute(replica.region.start_key), now);
+  }
+  cursor_->replicas_after.reset();
+  if (page.gates.size() == page.limit) cursor_->replicas_after = page.gates.back().region->id;
+  if (cursor_->routes_from) SurveyRoutes(page.limit);
+  {
+    MutexLock lock(mutex_);
+    progressed_at_ = now;
+  }
+  if (!cursor_->replicas_after && !cursor_->routes_from) return FinishPass();
+  parts_.executor.PostAfter(kPageInterval, [this] { RequestPage(); });
+}
+
+void HealthMonitor::SurveyRoutes(std::size_t limit) {
+  const std::vector<placement::Route> routes =
+      parts_.placement.ScanRoutes(*cursor_->routes_from, "", limit);
+  const Instant now = parts_.clock.Now();
+  for (const placement::Route& route : routes) {
+    survey_.AddRoute(route, parts_.store.Gate(route.region.id), now);
+  }
+  cursor_->routes_from.reset();
+  if (routes.size() == limit && !routes.back().region.end_key.empty()) {
+    cursor_->routes_from = routes.back().region.end_key;
+  }
+}
+
+void HealthMonitor::FinishPass() {
+  const std::optional<store::GateState> gate = parts_.store.Gate(store::kPlacementRegion);
+  if (!gate || gate->region->IsWaiting()) survey_.AddMissingPlacement(parts_.clock.Now());
+  auto result = std::make_shared<const SurveyResult>(survey_.FinishPass());
+  surveyed_processes_ = std::move(cursor_->processes);
+  data_bytes_ = cursor_->data_bytes;
+  cursor_.reset();
+  {
+    MutexLock lock(mutex_);
+    result_.swap(result);
+  }
+  Publish();
+  const std::optional<Duration> start = YoungestStart();
+  if (!start || *start >= kFrequentPassesFor || std::exchange(is_pass_scheduled_, true)) return;
+  parts_.executor.PostAfter(kPageInterval, [this] {
+    is_pass_scheduled_ = false;
+    BeginPass();
+  });
+}
+
+std::optional<Duration> HealthMonitor::YoungestStart() const {
+  const Instant now = parts_.clock.Now();
+  std::optional<Duration> youngest;
+  MutexLock lock(mutex_);
+  if (readiness_ == Readiness::kStarting) youngest = now - started_;
+  for (const auto& [store, received] : received_) {
+    if (received.report.readiness != Readiness::kStarting) continue;
+    youngest = std::min(youngest.value_or(Duration::max()), now - received.process_since);
+  }
+  return youngest;
+}
+
+void HealthMonitor::Publish() {
+  HealthInput input = Gather();
+  const Health health = EvaluateHealth(input);
+  if (health.healthy()) {
+    unhealthy_since_.reset();
+  } else if (!unhealthy_since_) {
+    unhealthy_since_ = parts_.clock.Now();
+  }
+  HealthReport report = *std::move(OwnView(input).report);
+  const Readiness before = report.readiness;
+  if (health.ready()) {
+    report.readiness = Readiness::kReady;
+  } else if (before == Readiness::kReady) {
+    report.readiness = Readiness::kNotReady;
+  }
+  report.not_ready_reason = health.not_ready_reason;
+  {
+    MutexLock lock(mutex_);
+    readiness_ = report.readiness;
+    not_ready_reason_ = report.not_ready_reason;
+  }
+  if (report.readiness != before) {
+    RUTILE_LOG(
+        parts_.logger, kInfo, health.ready() ? "node is ready" : "node is not ready",
+        {"reason", health.ready() ? "its replicas are up to date" : report.not_ready_reason});
+  }
+  for (const NodeHealthView& node : input.nodes) {
+    const StoreId store = node.status.info.id;
+    if (store == input.self || node.status.state == placement::StoreState::kGone) continue;
+    report.echo = node.report ? node.report->sent : HealthReport::Stamp();
+    report.surveyed_process = surveyed_processes_[store];
+    parts_.store.SendDatagram(store, {.channel = kChannel, .payload = Encode(report)});
+  }
+}
+
+void HealthMonitor::OnReport(StoreId from, std::string_view payload) {
+  std::optional<HealthReport> report = DecodeHealthReport(payload);
+  if (!report) return;
+  {
+    MutexLock lock(mutex_);
+    Received& received = received_[from];
+    const bool is_same_process = received.report.sent.process == report->sent.process;
+    if (is_same_process && report->sent.uptime < received.report.sent.uptime) return;
+    received.report = *std::move(report);
+    if (is_same_process) return;
+    received.process_since = parts_.clock.Now();
+  }
+  parts_.executor.Post([this] { BeginPass(); });
+}
+
+std::vector<Problem> HealthMonitor::OwnProblems(const HealthInput& input) const {
+  const std::optional<placement::Member> self = parts_.placement.FindNode(input.self);
+  const std::string name = self ? self->name : ToString(input.self);
+  std::vector<Problem> problems = parts_.problems.All();
+  const std::uint64_t free = parts_.store.disk().free_bytes();
+  const placement::Picture::Store space{.capacity_mib = (free + data_bytes_) >> 20,
+                                        .free_mib = free >> 20};
+  if (const std::string reason = parts_.store.disk().reason(); !reason.empty()) {
+    problems.push_back(DiskFullProblem(name, reason));
+  } else if (space.IsFull()) {
+    problems.push_back(
+        {.kind = problem_kind::kDiskLow,
+         .severity = Problem::Severity::kWarning,
+         .what = "the disk of node " + name + " is more than 85 % full and gets no new replicas",
+         .action = "give it more space, or add a node"});
+  }
+  for (const std::string& damage : parts_.store.damage()) {
+    problems.push_back(DamageProblem(name, damage));
+    // No other node can take over from a single node, which still serves its undamaged data.
+    if (input.nodes.size() == 1) problems.back().severity = Problem::Severity::kUnhealthy;
+  }
+  return problems;
+}
+
+HealthInput HealthMonitor::Gather() const {
+  const Instant now = parts_.clock.Now();
+  const bool is_chosen = parts_.is_replicas_chosen ||
+                         parts_.placement.View()->values.Find(kReplicasChosenKey) != nullptr;
+  HealthInput input{.self = parts_.store.id(),
+                    .uptime = now - started_,
+                    .replicas = parts_.placement.replicas(),
+                    .is_replicas_default = !is_chosen,
+                    .placement = PlacementLayout(parts_.store.Gate(store::kPlacementRegion))};
+  HealthReport own{.sent = {.process = process_, .uptime = input.uptime}};
+  for (placement::StoreStatus& status : parts_.placement.Stores(/*with_gone=*/true)) {
+    const bool is_other_member =
+        status.info.id != input.self && status.state != placement::StoreState::kGone;
+    if (is_other_member && status.silent_for.value_or(input.uptime) > kNodeDownAfter) {
+      own.unheard.push_back(status.info.id);
+    }
+    input.nodes.push_back({.status = std::move(status)});
+  }
+  own.problems = OwnProblems(input);
+
+  MutexLock lock(mutex_);
+  for (NodeHealthView& node : input.nodes) {
+    const auto received = received_.find(node.status.info.id);
+    if (received == received_.end()) continue;
+    const HealthReport& report = node.report.emplace(received->second.report);
+    node.has_surveyed_us = report.surveyed_process == process_;
+    if (report.echo.process != process_) continue;
+    node.report_age = input.uptime - report.echo.uptime + report.survey_idle;
+  }
+  input.survey = result_;
+  if (result_ != nullptr) own.findings = result_->findings;
+  own.survey_idle = std::max(Duration(), now - progressed_at_);
+  own.readiness = readiness_;
+  NodeHealthView& self = OwnView(input);
+  self.report_age = own.survey_idle;
+  self.report = std::move(own);
+  return input;
+}
+
+Health HealthMonitor::Evaluate() const { return EvaluateHealth(Gather()); }
+
+std::string HealthMonitor::NotReadyReason() const {
+  const Instant now = parts_.clock.Now();
+  MutexLock lock(mutex_);
+  // The executor that would notice this may be the one that is stuck.
+  if (now - progressed_at_ > kMaxReportAge) return "its replicas do not respond";
+  return not_ready_reason_;
+}
+
+}  // namespace rutile::node

@@ -1,0 +1,109 @@
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/diagnostics/log.h"
+#include "base/diagnostics/problem.h"
+#include "base/ids.h"
+#include "base/mutex.h"
+#include "base/time.h"
+#include "env/env.h"
+#include "node/health/health.h"
+#include "node/health/health_report.h"
+#include "node/health/region_survey.h"
+#include "placement/placement.h"
+#include "store/store.h"
+
+namespace rutile::node {
+
+// Gathers the input of EvaluateHealth() on one node.
+//
+// It surveys the node's replicas and routes in pages, which bounds the work on the executors of
+// regions and wakes no hibernating region. It sends the findings to all other nodes and keeps
+// theirs, so every node can judge the whole cluster without asking anyone, even when placement has
+// no leader.
+//
+// Thread-safe. No method blocks.
+class HealthMonitor {
+ public:
+  // The channel of health reports on the transport between stores.
+  static constexpr std::uint8_t kChannel = 12;
+  // The operator has chosen the number of replicas if placement has a value with this key.
+  static constexpr char kReplicasChosenKey[] = "/rutile/replicas_chosen";
+
+  struct Parts {
+    store::Store& store;
+    const placement::Placement& placement;
+    const ProblemRegistry& problems;
+    Executor& executor;
+    const Clock& clock;
+    Logger& logger;
+    std::uint64_t process = 0;        // A random number.
+    bool is_replicas_chosen = false;  // The cluster was founded with --replicas.
+  };
+  // The parts outlive the monitor, and the monitor outlives the executor's tasks.
+  explicit HealthMonitor(const Parts& parts);
+
+  void Start();
+  void OnReport(StoreId from, std::string_view payload);
+
+  // Evaluates what the node knows now.
+  Health Evaluate() const;
+  // Returns why the node is not ready, or an empty string, as of its last report. This is cheap.
+  std::string NotReadyReason() const;
+
+ private:
+  struct Received {
+    HealthReport report = {};
+    Instant process_since = {};  // When the sender's process was first heard.
+  };
+  struct Page;
+  // The position of the pass that is under way. A cursor is absent when it has reached the end.
+  struct Cursor {
+    std::optional<RegionId> replicas_after = RegionId();
+    std::optional<std::string> routes_from = std::string();
+    std::map<StoreId, std::uint64_t> processes = {};  // Those known when the pass began.
+    std::uint64_t data_bytes = 0;
+  };
+
+  void Tick();
+  void BeginPass();
+  void RequestPage();
+  void SurveyPage(const Page& page);
+  void SurveyRoutes(std::size_t limit);
+  void FinishPass();
+  void Publish();
+  // Returns for how long the most recently started node that is not ready yet has been known.
+  std::optional<Duration> YoungestStart() const;
+  std::vector<Problem> OwnProblems(const HealthInput& input) const;
+  HealthInput Gather() const;
+
+  const Parts parts_;
+  const std::uint64_t process_;
+  const Instant started_;
+
+  // These are used only on the executor.
+  RegionSurvey survey_;
+  std::optional<Cursor> cursor_;
+  std::map<StoreId, std::uint64_t> surveyed_processes_;
+  std::optional<Instant> unhealthy_since_;
+  bool is_pass_scheduled_ = false;
+
+  std::atomic<std::uint64_t> data_bytes_ = 0;  // The size of all local replicas in the last pass.
+
+  mutable Mutex mutex_;
+  std::shared_ptr<const SurveyResult> result_ GUARDED_BY(mutex_);
+  Instant progressed_at_ GUARDED_BY(mutex_);
+  std::map<StoreId, Received> received_ GUARDED_BY(mutex_);
+  Readiness readiness_ GUARDED_BY(mutex_) = Readiness::kStarting;
+  std::string not_ready_reason_ GUARDED_BY(mutex_) = "it has not checked its replicas yet";
+};
+
+}  // namespace rutile::node

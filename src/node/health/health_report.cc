@@ -1,0 +1,130 @@
+#include "node/health/health_report.h"
+
+#include <algorithm>
+#include <functional>
+#include <utility>
+
+#include "base/printable.h"
+#include "codec/integers.h"
+
+namespace rutile::node {
+namespace {
+
+constexpr std::uint8_t kHealthReportFormat = 1;
+
+void PutMillis(std::string* out, Duration duration) {
+  codec::PutVarint(out, static_cast<std::uint64_t>(ToMilliseconds(duration)));
+}
+
+Duration TakeMillis(codec::Reader& reader) {
+  // About 35 years. Sums of such durations do not overflow.
+  constexpr std::uint64_t kMaxMillis = std::uint64_t{1} << 40;
+  return Milliseconds(static_cast<std::int64_t>(std::min(reader.Varint(), kMaxMillis)));
+}
+
+void PutStamp(std::string* out, const HealthReport::Stamp& stamp) {
+  codec::PutVarint(out, stamp.process);
+  PutMillis(out, stamp.uptime);
+}
+
+HealthReport::Stamp TakeStamp(codec::Reader& reader) {
+  return {.process = reader.Varint(), .uptime = TakeMillis(reader)};
+}
+
+std::string TakeText(codec::Reader& reader) {
+  return Printable(reader.Bytes(), HealthReport::kMaxTextBytes);
+}
+
+// Takes an enumerator. A value that this version does not know counts as `last`.
+template <class Enum>
+Enum TakeEnum(codec::Reader& reader, Enum last) {
+  return static_cast<Enum>(std::min(reader.Fixed8(), static_cast<std::uint8_t>(last)));
+}
+
+// Takes a count, and calls `take_item` that many times or until the input ends.
+template <class TakeItem>
+void TakeList(codec::Reader& reader, TakeItem take_item) {
+  for (std::uint64_t left = reader.Varint(); left > 0 && reader.ok(); --left) take_item();
+}
+
+}  // namespace
+
+void RegionSample::Add(const RegionSample& other) {
+  const std::uint64_t sum = count + other.count;
+  Unite(other);
+  count = sum;
+}
+
+void RegionSample::Unite(const RegionSample& other) {
+  for (const RegionId id : other.ids) {
+    const auto place = std::ranges::lower_bound(ids, id);
+    if (place == ids.end() || *place != id) ids.insert(place, id);
+  }
+  count = std::max<std::uint64_t>({count, other.count, ids.size()});
+  if (ids.size() > kMaxIds) ids.resize(kMaxIds);
+}
+
+std::string Encode(const HealthReport& report) {
+  std::string out;
+  codec::PutFixed8(&out, kHealthReportFormat);
+  PutStamp(&out, report.sent);
+  PutStamp(&out, report.echo);
+  codec::PutVarint(&out, report.surveyed_process);
+  PutMillis(&out, report.survey_idle);
+  codec::PutFixed8(&out, static_cast<std::uint8_t>(report.readiness));
+  codec::PutBytes(&out, report.not_ready_reason);
+  codec::PutVarint(&out, report.unheard.size());
+  for (const StoreId store : report.unheard) codec::PutVarint(&out, store.value());
+  codec::PutVarint(&out, report.findings.size());
+  for (const Finding& finding : report.findings) {
+    codec::PutFixed8(&out, static_cast<std::uint8_t>(finding.kind));
+    codec::PutVarint(&out, finding.store.value());
+    codec::PutVarint(&out, finding.overdue.count);
+    codec::PutVarint(&out, finding.overdue.ids.size());
+    for (const RegionId id : finding.overdue.ids) codec::PutVarint(&out, id.value());
+  }
+  std::vector<Problem> problems = report.problems;
+  std::ranges::stable_sort(problems, std::greater<>(), &Problem::severity);
+  problems.resize(std::min(problems.size(), HealthReport::kMaxProblems));
+  codec::PutVarint(&out, problems.size());
+  for (const Problem& problem : problems) {
+    codec::PutBytes(&out, problem.kind);
+    codec::PutFixed8(&out, static_cast<std::uint8_t>(problem.severity));
+    codec::PutBytes(&out, problem.what);
+    codec::PutBytes(&out, problem.action);
+  }
+  return out;
+}
+
+std::optional<HealthReport> DecodeHealthReport(std::string_view bytes) {
+  codec::Reader reader(bytes);
+  if (reader.Fixed8() != kHealthReportFormat) return std::nullopt;
+  HealthReport report{.sent = TakeStamp(reader),
+                      .echo = TakeStamp(reader),
+                      .surveyed_process = reader.Varint(),
+                      .survey_idle = TakeMillis(reader),
+                      .readiness = TakeEnum(reader, Readiness::kNotReady),
+                      .not_ready_reason = TakeText(reader)};
+  TakeList(reader, [&] { report.unheard.emplace_back(reader.Varint()); });
+  TakeList(reader, [&] {
+    Finding finding{.kind = TakeEnum(reader, Finding::Kind::kBehind),
+                    .store = StoreId(reader.Varint()),
+                    .overdue = {.count = reader.Varint()}};
+    TakeList(reader, [&] { finding.overdue.Unite({.ids = {RegionId(reader.Varint())}}); });
+    report.findings.push_back(std::move(finding));
+  });
+  TakeList(reader, [&] {
+    Problem problem{.kind = Printable(reader.Bytes()),
+                    .severity = TakeEnum(reader, Problem::Severity::kNotReady),
+                    .what = TakeText(reader),
+                    .action = TakeText(reader)};
+    if (report.problems.size() < HealthReport::kMaxProblems) {
+      report.problems.push_back(std::move(problem));
+    }
+  });
+  // Later versions may append fields.
+  if (!reader.ok() || report.sent.process == 0) return std::nullopt;
+  return report;
+}
+
+}  // namespace rutile::node

@@ -1,0 +1,245 @@
+#include "node/health/health.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "node/health/health_json.h"
+
+namespace rutile::node {
+namespace {
+
+using ::testing::ElementsAre;
+using ::testing::HasSubstr;
+using ::testing::IsEmpty;
+
+// Node n1 evaluates a healthy cluster of three, in which n2 leads placement and region 2.
+class HealthTest : public ::testing::Test {
+ protected:
+  using Kind = Finding::Kind;
+
+  HealthTest() { Build(3, {1, 2, 3}); }
+
+  static RegionLayout Layout(const std::vector<std::uint64_t>& voters) {
+    RegionLayout layout{.leader = StoreId(voters[voters.size() / 2])};
+    for (const std::uint64_t store : voters) layout.voters.emplace_back(store);
+    return layout;
+  }
+  void Build(std::uint64_t nodes, const std::vector<std::uint64_t>& voters) {
+    input_ = {.self = StoreId(1),
+              .uptime = Seconds(100),
+              .replicas = 3,
+              .is_replicas_default = true,
+              .placement = Layout(voters)};
+    for (std::uint64_t n = 1; n <= nodes; ++n) {
+      NodeHealthView& node = input_.nodes.emplace_back();
+      node.status.info = {.id = StoreId(n), .name = "n" + std::to_string(n)};
+      node.status.silent_for = Seconds(1);
+      node.status.news.process = n;
+      node.status.news.reports_health = true;
+      node.status.news.free_mib = 1000;
+      node.report = {.sent = {.process = n, .uptime = Seconds(100)},
+                     .readiness = Readiness::kReady};
+      node.report_age = Seconds(1);
+      node.has_surveyed_us = true;
+    }
+    survey_ = {};
+    survey_.layouts[Layout(voters)].Add(RegionId(2));
+  }
+  NodeHealthView& View(std::size_t n) { return input_.nodes[n - 1]; }
+  void Find(std::size_t by, Kind kind, std::uint64_t store, bool is_overdue) {
+    Finding& finding = View(by).report->findings.emplace_back(Finding{kind, StoreId(store)});
+    if (is_overdue) finding.overdue.Add(RegionId(2));
+  }
+  void Restart() { View(1).report->readiness = Readiness::kStarting; }
+
+  Health Evaluate() {
+    input_.survey = std::make_shared<SurveyResult>(survey_);
+    Health health = EvaluateHealth(input_);
+    EXPECT_TRUE(health.ready() || !health.healthy());
+    for (const auto& [problem, name] : health.problems) EXPECT_NE(problem.action, "");
+    return health;
+  }
+  std::vector<std::string> Kinds() {
+    std::vector<std::string> kinds;
+    for (const auto& [problem, name] : Evaluate().problems) kinds.push_back(problem.kind);
+    return kinds;
+  }
+  std::string Text() { return HealthJson(Evaluate()); }
+
+  HealthInput input_;
+  SurveyResult survey_;
+};
+
+TEST_F(HealthTest, AWorkingClusterIsHealthyAndReady) {
+  EXPECT_EQ(Evaluate(), Health());
+  Restart();
+  EXPECT_EQ(Evaluate(), Health());
+}
+
+TEST_F(HealthTest, ASingleNodeNeedsOneReplicaUnlessMoreWereChosen) {
+  Build(1, {1});
+  Restart();
+  EXPECT_EQ(Evaluate(), Health());
+  input_.is_replicas_default = false;
+  EXPECT_THAT(Kinds(), ElementsAre("under_replicated"));
+}
+
+TEST_F(HealthTest, TwoNodesWithOneCopyAreReadyButNotHealthy) {
+  Build(2, {2});
+  Restart();
+  EXPECT_TRUE(Evaluate().ready());
+  EXPECT_THAT(Text(), HasSubstr("region 2 has only 1 of 3 replicas"));
+  input_.replicas = 1;
+  EXPECT_THAT(Kinds(), IsEmpty());
+}
+
+TEST_F(HealthTest, TheLastReplicaAfterARecoveryIsNotHealthy) {
+  Build(3, {1});
+  View(2).status.state = View(3).status.state = placement::StoreState::kGone;
+  EXPECT_THAT(Kinds(), ElementsAre("under_replicated"));
+  EXPECT_TRUE(Evaluate().ready());
+}
+
+TEST_F(HealthTest, FiveReplicasNeedFiveNodes) {
+  input_.replicas = 5;
+  Restart();
+  EXPECT_THAT(Text(), HasSubstr("takes 5 nodes, and the cluster has 3"));
+  EXPECT_TRUE(Evaluate().ready());
+}
+
+TEST_F(HealthTest, ASurvivorIsReadyWhileOneNodeIsDown) {
+  View(3).status.silent_for = Seconds(6);
+  Find(2, Kind::kBehind, 3, /*is_overdue=*/true);
+  EXPECT_THAT(Kinds(), ElementsAre("node_down", "under_replicated"));
+  EXPECT_TRUE(Evaluate().ready());
+  Restart();
+  EXPECT_TRUE(Evaluate().ready());
+}
+
+TEST_F(HealthTest, ANodeWithoutAMajorityIsNotReady) {
+  View(2).status.silent_for = View(3).status.silent_for = Seconds(6);
+  EXPECT_THAT(Kinds(),
+              ElementsAre("node_down", "node_down", "placement_unavailable", "region_unavailable"));
+  EXPECT_THAT(Text(), HasSubstr("start n2, n3; if that is impossible, see `rutile recover`"));
+  EXPECT_FALSE(Evaluate().ready());
+}
+
+TEST_F(HealthTest, ARegionWhoseNodesAreAllGoneIsUnavailable) {
+  survey_.layouts[Layout({7, 8, 9})].Add(RegionId(40));
+  EXPECT_THAT(Kinds(), ElementsAre("region_unavailable"));
+  EXPECT_THAT(Text(), HasSubstr("region 40 has no leader"));
+}
+
+TEST_F(HealthTest, KeysWithoutARouteAreNamed) {
+  survey_.unrouted_ranges = 1;
+  survey_.unrouted_end = "m";
+  EXPECT_THAT(Text(), HasSubstr(R"(the keys from the first to \"m\")"));
+  EXPECT_FALSE(Evaluate().healthy());
+}
+
+TEST_F(HealthTest, OnlyOverdueFindingsCount) {
+  for (const Kind kind : {Kind::kNoLeader, Kind::kStaleRoute, Kind::kMissing, Kind::kPoisoned,
+                          Kind::kImpaired, Kind::kBehind}) {
+    for (const std::size_t node : {1u, 3u}) {
+      Build(3, {1, 2, 3});
+      Find(node, kind, node, /*is_overdue=*/false);
+      EXPECT_EQ(Evaluate(), Health());
+      Find(node, kind, node, /*is_overdue=*/true);
+      EXPECT_EQ(Kinds().size(), 1u);
+      EXPECT_EQ(Evaluate().ready(), node != 1 || kind == Kind::kStaleRoute);
+    }
+  }
+}
+
+TEST_F(HealthTest, PlacementWithoutALeaderIsAProblemOfItsOwn) {
+  Find(3, Kind::kNoLeader, 3, /*is_overdue=*/false);
+  View(3).report->findings[0].overdue.Add(store::kPlacementRegion);
+  EXPECT_THAT(Kinds(), ElementsAre("placement_unavailable"));
+}
+
+TEST_F(HealthTest, AStartingNodeWaitsUntilItsLeadersConfirmThatItHasCaughtUp) {
+  Restart();
+  View(2).has_surveyed_us = false;
+  EXPECT_THAT(Kinds(), ElementsAre("node_starting"));
+  View(2).has_surveyed_us = true;
+  Find(2, Kind::kBehind, 1, /*is_overdue=*/false);
+  EXPECT_FALSE(Evaluate().ready());
+  View(2).report->findings.clear();
+  EXPECT_TRUE(Evaluate().ready());
+}
+
+TEST_F(HealthTest, AnUnrelatedProblemDoesNotHideThatANodeIsStarting) {
+  Restart();
+  View(2).has_surveyed_us = false;
+  View(1).status.clock_off_by = Seconds(2);
+  EXPECT_THAT(Kinds(), ElementsAre("clock_off", "node_starting"));
+}
+
+TEST_F(HealthTest, AReplacementIsNotReadyBeforeTheRegionsAreRedundant) {
+  Build(4, {2, 3, 4});
+  Restart();
+  EXPECT_TRUE(Evaluate().ready());
+  View(4).status.state = placement::StoreState::kLeaving;
+  View(4).status.silent_for = Seconds(60);
+  EXPECT_THAT(Evaluate().not_ready_reason, HasSubstr("would not survive the loss of another"));
+  View(4).status.silent_for.reset();
+  input_.uptime = Seconds(1);
+  EXPECT_FALSE(Evaluate().ready()) << "The replaced node has never been heard.";
+  // After a recovery, two voters are not enough even if this node is one of them.
+  Build(3, {1, 2});
+  Restart();
+  EXPECT_FALSE(Evaluate().ready());
+}
+
+TEST_F(HealthTest, StaleKnowledgeIsNeverHealthy) {
+  EXPECT_FALSE(EvaluateHealth(input_).healthy()) << "There is no survey yet.";
+  View(3).report_age = Seconds(9);
+  EXPECT_THAT(Kinds(), ElementsAre("health_unknown"));
+  View(3).report.reset();
+  View(3).report_age.reset();
+  EXPECT_THAT(Kinds(), ElementsAre("node_starting"));
+  Build(3, {1, 2, 3});
+  View(1).report_age = Seconds(9);
+  EXPECT_FALSE(Evaluate().ready());
+}
+
+TEST_F(HealthTest, ADiskWithoutFreeBytesIsFull) {
+  View(3).status.news.free_mib = 0;
+  EXPECT_THAT(Kinds(), ElementsAre("disk_full"));
+  View(3).report->problems = {DiskFullProblem("n3", "why")};
+  EXPECT_THAT(Kinds(), ElementsAre("disk_full"));
+}
+
+TEST_F(HealthTest, ReportedProblemsCountByTheirSeverity) {
+  std::vector<Problem>& problems = View(1).report->problems;
+  problems = {{.kind = "k", .severity = Problem::Severity::kWarning, .what = "w", .action = "a"}};
+  EXPECT_TRUE(Evaluate().healthy());
+  problems[0].severity = Problem::Severity::kUnhealthy;
+  EXPECT_FALSE(Evaluate().healthy());
+  EXPECT_TRUE(Evaluate().ready());
+  problems[0].severity = Problem::Severity::kNotReady;
+  EXPECT_EQ(Evaluate().not_ready_reason, "w");
+}
+
+TEST_F(HealthTest, AnEarlierReleaseIsOnlyAWarningAndGetsTimeToSendItsLog) {
+  View(2).status.news.reports_health = false;
+  View(2).report.reset();
+  View(2).report_age.reset();
+  EXPECT_THAT(Kinds(), ElementsAre("old_version"));
+  EXPECT_TRUE(Evaluate().healthy());
+  Restart();
+  EXPECT_TRUE(Evaluate().ready());
+  input_.uptime = Seconds(3);
+  EXPECT_FALSE(Evaluate().ready());
+}
+
+TEST_F(HealthTest, SurvivesItsJson) {
+  View(3).status.clock_off_by = Milliseconds(-2500);
+  EXPECT_THAT(Text(), HasSubstr("the clock of node n3 is 2.5 s behind"));
+  EXPECT_EQ(ParseHealthJson(Text()), Evaluate());
+  EXPECT_FALSE(ParseHealthJson("{}"));
+  EXPECT_FALSE(ParseHealthJson("not JSON"));
+}
+
+}  // namespace
+}  // namespace rutile::node

@@ -1,0 +1,157 @@
+#include "node/health/region_survey.h"
+
+#include <algorithm>
+
+namespace rutile::node {
+namespace {
+
+// A smaller lag is normal under load, and is judged only by whether it is made up in time.
+constexpr std::uint64_t kMaxOrdinaryLag = 1000;
+
+bool WillVote(const store::Peer* peer) {
+  return peer != nullptr &&
+         (peer->role == store::PeerRole::kVoter || peer->role == store::PeerRole::kIncomingVoter);
+}
+
+// Returns whether the cluster has moved on without this replica, which has not been told yet.
+bool IsSuperseded(const store::ReplicaStatus& replica,
+                  const std::optional<placement::Route>& route) {
+  if (!route || !route->leader) return false;
+  const store::Region& newer = route->region;
+  if (newer.id != replica.region.id) return newer.epoch.version > replica.region.epoch.version;
+  return newer.HasRemoved(replica.self);
+}
+
+}  // namespace
+
+RegionLayout RegionLayout::Of(const store::Region& region, StoreId leader) {
+  RegionLayout layout{.leader = leader};
+  for (const store::Peer& peer : region.peers) {
+    if (WillVote(&peer)) layout.voters.push_back(peer.store);
+  }
+  std::ranges::sort(layout.voters);
+  return layout;
+}
+
+void RegionSurvey::AddReplica(const store::ReplicaStatus& replica, bool is_whole,
+                              const std::optional<placement::Route>& route, Instant now) {
+  using Kind = Finding::Kind;
+  const RegionId id = replica.region.id;
+  // These two never occur in ordinary operation, so they are overdue at once.
+  if (!replica.poisoned.empty()) {
+    return AddDefect(Kind::kPoisoned, self_, id, now - kGracePeriod, now);
+  }
+  if (replica.impaired_until) return AddDefect(Kind::kImpaired, self_, id, now - kGracePeriod, now);
+
+  // A node serves placement's state from its own replica, even if that is a learner.
+  const bool is_placement = id == store::kPlacementRegion;
+  const store::Peer* peer = replica.region.FindPeer(replica.self);
+  if (peer == nullptr) return;
+  const bool is_leader = replica.role == raft::Role::kLeader;
+  if (!is_placement && !is_leader && (!WillVote(peer) || IsSuperseded(replica, route))) return;
+
+  if (replica.leader.IsZero()) return AddDefect(Kind::kNoLeader, self_, id, now, now);
+  if (!is_whole) return AddDefect(Kind::kBehind, self_, id, now, now);
+  CheckProgress(id, *peer, std::min(replica.applied, replica.durable), replica.committed, now);
+  if (!is_leader) return;
+  CheckFollowers(replica, now);
+  const bool is_routed =
+      route && route->region.id == id && route->leader && route->leader->id == replica.self;
+  if (!is_placement && !is_routed) AddDefect(Kind::kStaleRoute, self_, id, now, now);
+}
+
+void RegionSurvey::CheckFollowers(const store::ReplicaStatus& leader, Instant now) {
+  for (const raft::PeerStatus& follower : leader.peers) {
+    const store::Peer* peer = leader.region.FindPeer(follower.id);
+    if (follower.id == leader.self || !WillVote(peer)) continue;
+    const bool lags = follower.match < leader.last;
+    if (!follower.lately_active || (lags && follower.state != "replicate")) {
+      AddDefect(Finding::Kind::kBehind, peer->store, leader.region.id, now, now);
+    }
+    CheckProgress(leader.region.id, *peer, follower.match, leader.last, now);
+  }
+}
+
+void RegionSurvey::CheckProgress(RegionId region, const store::Peer& peer, Index reached,
+                                 Index wanted, Instant now) {
+  if (reached >= wanted) return;
+  const GoalKey key(region, peer.id);
+  const auto before = previous_.goals.find(key);
+  const bool has_goal = before != previous_.goals.end();
+  if (has_goal && reached < before->second.index) {
+    current_.goals[key] = {
+        .index = before->second.index, .since = before->second.since, .was_missed = true};
+    return AddDefect(Finding::Kind::kBehind, peer.store, region, before->second.since, now);
+  }
+  current_.goals[key] = {.index = wanted, .since = now};
+  const bool was_missed = has_goal && before->second.was_missed;
+  if (was_missed && now - before->second.since >= kGracePeriod) {
+    // The replica stays behind until it reaches a goal in time.
+    return AddDefect(Finding::Kind::kBehind, peer.store, region, before->second.since, now);
+  }
+  const bool keeps_up = has_goal && !was_missed;
+  if (!keeps_up && wanted.value() - reached.value() > kMaxOrdinaryLag) {
+    // The replica is not known to have caught up, but the grace period starts with the new goal.
+    overdue_.try_emplace({Finding::Kind::kBehind, peer.store});
+  }
+}
+
+void RegionSurvey::AddRoute(const placement::Route& route,
+                            const std::optional<store::GateState>& gate, Instant now) {
+  const store::Region& region = route.region;
+  // A route without a leader is only what the node assumed when it started.
+  if (!route.leader || !routed_to_) return;
+  if (*routed_to_ < region.start_key) AddUnrouted(*routed_to_, region.start_key);
+  routed_to_ = region.end_key;
+  if (region.end_key.empty()) routed_to_.reset();
+  result_.layouts[RegionLayout::Of(region, route.leader->store)].Add(region.id);
+
+  const store::Peer* peer = region.PeerOn(self_);
+  if (!WillVote(peer)) return;
+  if (!gate || gate->is_retired || gate->self != peer->id || gate->region->IsWaiting()) {
+    return AddDefect(Finding::Kind::kMissing, self_, region.id, now, now);
+  }
+  // AddReplica() reports a replica without a leader.
+  if (route.leader->store != self_ || gate->leader.IsZero()) return;
+  const bool matches = gate->is_leader && gate->region->start_key == region.start_key &&
+                       gate->region->end_key == region.end_key &&
+                       gate->region->epoch == region.epoch;
+  if (!matches) AddDefect(Finding::Kind::kStaleRoute, self_, region.id, now, now);
+}
+
+void RegionSurvey::AddMissingPlacement(Instant now) {
+  AddDefect(Finding::Kind::kMissing, self_, store::kPlacementRegion, now, now);
+}
+
+void RegionSurvey::AddDefect(Finding::Kind kind, StoreId store, RegionId region, Instant since,
+                             Instant now) {
+  const DefectKey key(kind, store, region);
+  if (const auto before = previous_.defects.find(key); before != previous_.defects.end()) {
+    since = std::min(since, before->second);
+  }
+  RegionSample& overdue = overdue_[{kind, store}];
+  const auto [defect, is_new] = current_.defects.try_emplace(key, since);
+  const bool is_counted = !is_new && now - defect->second >= kGracePeriod;
+  defect->second = std::min(defect->second, since);
+  if (!is_counted && now - defect->second >= kGracePeriod) overdue.Add(region);
+}
+
+void RegionSurvey::AddUnrouted(const std::string& start, const std::string& end) {
+  if (result_.unrouted_ranges++ > 0) return;
+  result_.unrouted_start = start;
+  result_.unrouted_end = end;
+}
+
+SurveyResult RegionSurvey::FinishPass() {
+  if (routed_to_) AddUnrouted(*routed_to_, "");
+  routed_to_ = "";
+  for (auto& [key, regions] : overdue_) {
+    result_.findings.push_back(
+        {.kind = key.first, .store = key.second, .overdue = std::move(regions)});
+  }
+  overdue_.clear();
+  previous_ = std::exchange(current_, {});
+  return std::exchange(result_, {});
+}
+
+}  // namespace rutile::node

@@ -1,0 +1,95 @@
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <tuple>
+#include <utility>
+#include <vector>
+
+#include "base/ids.h"
+#include "base/time.h"
+#include "node/health/health_report.h"
+#include "placement/cluster/route_table.h"
+#include "store/read/read_delegate.h"
+#include "store/replica/replica_status.h"
+
+namespace rutile::node {
+
+// Where the replicas of a region are.
+struct RegionLayout {
+  StoreId leader = {};               // Zero if it is unknown.
+  std::vector<StoreId> voters = {};  // Sorted. During a membership change, the new voters.
+
+  static RegionLayout Of(const store::Region& region, StoreId leader);
+  friend auto operator<=>(const RegionLayout&, const RegionLayout&) = default;
+};
+
+// The result of one pass over a node's replicas and its route table.
+struct SurveyResult {
+  std::vector<Finding> findings = {};
+  std::map<RegionLayout, RegionSample> layouts = {};  // The routed regions, grouped.
+  // The number of key ranges that no leader has reported, and the first of them.
+  std::uint64_t unrouted_ranges = 0;
+  std::string unrouted_start = {};
+  std::string unrouted_end = {};
+};
+
+// Finds what is wrong with the regions that one node can see.
+//
+// The caller shows it every local replica and every route, and then finishes the pass. A defect
+// becomes overdue when consecutive passes have found it for kGracePeriod, so ordinary elections,
+// splits, merges and moves never do. A replica is behind when it has not reached a log index that
+// its region had kGracePeriod ago, which does not depend on the write rate. The survey keeps state
+// only for regions with a defect or with entries in flight.
+//
+// Not thread-safe.
+class RegionSurvey {
+ public:
+  static constexpr Duration kGracePeriod = Seconds(6);
+
+  explicit RegionSurvey(StoreId self) : self_(self) {}
+
+  // `route` is the route of the replica's start key. `is_whole` is that of its gate.
+  void AddReplica(const store::ReplicaStatus& replica, bool is_whole,
+                  const std::optional<placement::Route>& route, Instant now);
+  // Routes come in key order. `gate` is that of the route's region on this store.
+  void AddRoute(const placement::Route& route, const std::optional<store::GateState>& gate,
+                Instant now);
+  // Reports that this store has no data of the placement group.
+  void AddMissingPlacement(Instant now);
+  SurveyResult FinishPass();
+
+ private:
+  using DefectKey = std::tuple<Finding::Kind, StoreId, RegionId>;
+  // A log index that a replica has yet to reach.
+  struct Goal {
+    Index index = {};
+    Instant since = {};
+    bool was_missed = false;  // An earlier pass has already found it not reached.
+  };
+  // Followers are tracked by their match index, and the local replica by its applied index.
+  using GoalKey = std::pair<RegionId, PeerId>;
+  struct Pass {
+    std::map<DefectKey, Instant> defects = {};  // Each with the time at which it began.
+    std::map<GoalKey, Goal> goals = {};
+  };
+
+  void CheckFollowers(const store::ReplicaStatus& leader, Instant now);
+  void CheckProgress(RegionId region, const store::Peer& peer, Index reached, Index wanted,
+                     Instant now);
+  // Records a defect that began at `since`, unless the previous pass knows an earlier time.
+  void AddDefect(Finding::Kind kind, StoreId store, RegionId region, Instant since, Instant now);
+  void AddUnrouted(const std::string& start, const std::string& end);
+
+  const StoreId self_;
+  Pass previous_;
+  Pass current_;
+  std::map<std::pair<Finding::Kind, StoreId>, RegionSample> overdue_;
+  SurveyResult result_;
+  // The end of the routes of this pass so far. It is absent once they reach the last key.
+  std::optional<std::string> routed_to_ = std::string();
+};
+
+}  // namespace rutile::node

@@ -1,0 +1,63 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/key_range.h"
+#include "placement/cluster/route_table.h"
+#include "placement/etcd/values.h"
+
+namespace rutile::placement {
+
+// Keeps the regions in some key ranges from being merged or rebalanced until it expires. TiDB asks
+// for this while it ingests an index or a table.
+struct SchedulingPause {
+  std::vector<KeyRange> ranges = {};
+  std::uint64_t expires_at_ms = 0;  // In the cluster's wall time.
+  std::int64_t index = 0;           // PD's priority among label rules.
+
+  friend bool operator==(const SchedulingPause&, const SchedulingPause&) = default;
+};
+
+// The priority of a group of placement rules. TiDB configures one for TiFlash when it starts.
+struct RuleGroup {
+  std::int64_t index = 0;
+  bool overrides = false;
+
+  friend bool operator==(const RuleGroup&, const RuleGroup&) = default;
+};
+
+// What clients have asked of the scheduler through PD's HTTP routes.
+//
+// It is stored as one of placement's values and replaced by compare-and-put, a command that every
+// cluster version has. docs/formats/placement.md gives the encoding.
+struct SchedulingRules {
+  static constexpr char kKey[] = "/rutile/scheduling_rules";
+  static constexpr std::size_t kMaxEncodedBytes = std::size_t{256} << 10;
+
+  std::map<std::string, SchedulingPause> pauses = {};  // By rule id.
+  std::map<std::string, RuleGroup> groups = {};        // By group id.
+  // How many merges one planning pass may start. If it is absent, the planner's default applies.
+  std::optional<std::uint64_t> merge_limit = {};
+
+  friend bool operator==(const SchedulingRules&, const SchedulingRules&) = default;
+};
+
+std::string EncodeSchedulingRules(const SchedulingRules& rules);
+std::optional<SchedulingRules> DecodeSchedulingRules(std::string_view bytes);
+
+// Returns the stored rules without the pauses that have expired. An etcd client can overwrite the
+// value, so one that does not decode counts as no rules.
+SchedulingRules ReadSchedulingRules(const Values& values, std::uint64_t now_ms);
+
+// Returns the positions of the regions that overlap a pause. REQUIRES: `routes` is in key order.
+std::vector<std::uint32_t> FindPausedRegions(const SchedulingRules& rules,
+                                             std::span<const Route> routes);
+
+}  // namespace rutile::placement

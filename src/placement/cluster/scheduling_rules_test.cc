@@ -1,0 +1,70 @@
+#include "placement/cluster/scheduling_rules.h"
+
+#include <gtest/gtest.h>
+
+#include <string>
+#include <vector>
+
+#include "base/random.h"
+
+namespace rutile::placement {
+namespace {
+
+SchedulingRules ExampleRules() {
+  return {.pauses = {{"p", {.ranges = {{"a", "b"}}, .expires_at_ms = 100, .index = 2}}},
+          .groups = {{"g", {.index = 120, .overrides = true}}},
+          .merge_limit = 0};
+}
+
+TEST(SchedulingRules, HaveGoldenBytes) {
+  const std::string golden(
+      "\1\1\0"
+      "\1\1p\x64\2\1\1a\1b"
+      "\1\1g\x78\1",
+      18);
+  EXPECT_EQ(EncodeSchedulingRules(ExampleRules()), golden);
+  EXPECT_EQ(DecodeSchedulingRules(golden), ExampleRules());
+  for (std::size_t size = 0; size < golden.size(); ++size) {
+    EXPECT_EQ(DecodeSchedulingRules(golden.substr(0, size)), std::nullopt) << size;
+  }
+}
+
+TEST(SchedulingRules, ExpiredPausesAndDamagedValuesAreIgnored) {
+  Values values;
+  engine::WriteBatch changes;
+  values.PutPlain(SchedulingRules::kKey, EncodeSchedulingRules(ExampleRules()), changes);
+  EXPECT_EQ(ReadSchedulingRules(values, 99), ExampleRules());
+  EXPECT_TRUE(ReadSchedulingRules(values, 100).pauses.empty());
+  values.PutPlain(SchedulingRules::kKey, "damaged", changes);
+  EXPECT_EQ(ReadSchedulingRules(values, 0), SchedulingRules());
+}
+
+TEST(SchedulingRules, ExactlyTheRegionsThatOverlapAPauseArePaused) {
+  const std::vector<std::string> boundaries = {"", "c", "e", "f", "h", ""};
+  std::vector<Route> routes(boundaries.size() - 1);
+  for (std::size_t i = 0; i < routes.size(); ++i) {
+    routes[i].region.start_key = boundaries[i];
+    routes[i].region.end_key = boundaries[i + 1];
+  }
+  for (std::uint64_t seed = 0; seed < 500; ++seed) {
+    SeededRandom random(seed);
+    const auto key = [&random] {
+      const std::uint64_t letter = random.Next() % 10;
+      return std::string(letter == 0 ? 0 : 1, static_cast<char>('a' + letter));
+    };
+    SchedulingRules rules;
+    std::vector<KeyRange>& ranges = rules.pauses["p"].ranges;
+    for (int i = 0; i < 3; ++i) ranges.push_back({.lower = key(), .upper = key()});
+    std::erase_if(ranges, [](const KeyRange& range) { return range.empty(); });
+    std::vector<std::uint32_t> expected;
+    for (std::uint32_t i = 0; i < routes.size(); ++i) {
+      const KeyRange region{.lower = boundaries[i], .upper = boundaries[i + 1]};
+      const auto overlaps = [&](const KeyRange& range) { return !range.Within(region).empty(); };
+      if (std::ranges::any_of(ranges, overlaps)) expected.push_back(i);
+    }
+    ASSERT_EQ(FindPausedRegions(rules, routes), expected) << "seed " << seed;
+  }
+}
+
+}  // namespace
+}  // namespace rutile::placement

@@ -1,0 +1,36 @@
+#include "placement/etcd/budget.h"
+
+#include <string>
+
+namespace rutile::placement {
+
+bool ValueBudget::ChargeScan(const ValueKeys& keys) {
+  if (!keys.end.empty()) ++used_.scans;
+  return !exceeded();
+}
+
+bool ValueBudget::ChargeSteps(std::size_t steps) {
+  used_.steps += steps;
+  return !exceeded();
+}
+
+bool ValueBudget::ChargePair(std::size_t key_bytes, std::size_t value_bytes) {
+  // This is about what an empty pair takes in a response message.
+  constexpr std::size_t kPairOverhead = 128;
+  used_.bytes += key_bytes + value_bytes + kPairOverhead;
+  return !exceeded();
+}
+
+Status ValueBudget::status() const {
+  if (!exceeded()) return {};
+  std::string what = "returns or rewrites more than " + std::to_string(limits_.bytes) + " bytes";
+  if (used_.scans > limits_.scans) {
+    what = "scans more than " + std::to_string(limits_.scans) + " ranges";
+  } else if (used_.steps > limits_.steps) {
+    what = "visits more than " + std::to_string(limits_.steps) + " keys";
+  }
+  return Status(Code::kInvalidArgument, "the request is too expensive: it " + what +
+                                            "; use smaller ranges or several requests");
+}
+
+}  // namespace rutile::placement

@@ -1,0 +1,71 @@
+#include "placement/keyspace/keyspace_gc.h"
+
+#include <algorithm>
+
+#include "codec/integers.h"
+
+namespace rutile::placement {
+namespace {
+
+constexpr std::uint8_t kKeyspaceGcFormat = 1;
+
+}  // namespace
+
+bool HasKeyspaceLevelGc(const Keyspace& keyspace) {
+  const auto type = keyspace.config.find("gc_management_type");
+  return type != keyspace.config.end() && type->second == "keyspace_level";
+}
+
+std::string KeyspaceGcKey(std::uint32_t keyspace) {
+  return "/rutile/keyspace_gc/" + std::to_string(keyspace);
+}
+
+std::string EncodeKeyspaceGc(const KeyspaceGc& gc) {
+  std::string out;
+  codec::PutFixed8(&out, kKeyspaceGcFormat);
+  codec::PutVarint(&out, gc.txn_safe_point);
+  codec::PutVarint(&out, gc.gc_safe_point);
+  codec::PutVarint(&out, gc.barriers.size());
+  for (const auto& [id, barrier] : gc.barriers) {
+    codec::PutBytes(&out, id);
+    codec::PutVarint(&out, barrier.safe_point);
+    codec::PutVarint(&out, barrier.expires_at);
+  }
+  return out;
+}
+
+Result<KeyspaceGc> DecodeKeyspaceGc(std::string_view bytes) {
+  codec::Reader reader(bytes);
+  const std::uint8_t format = reader.Fixed8();
+  KeyspaceGc gc;
+  gc.txn_safe_point = reader.Varint();
+  gc.gc_safe_point = reader.Varint();
+  for (std::uint64_t left = reader.Varint(); left > 0 && reader.ok(); --left) {
+    ServiceSafePoint& barrier = gc.barriers[std::string(reader.Bytes())];
+    barrier.safe_point = reader.Varint();
+    barrier.expires_at = reader.Varint();
+  }
+  if (format == kKeyspaceGcFormat && reader.Done()) return gc;
+  return Status(Code::kCorruption, "the value is not the GC state of a keyspace");
+}
+
+Result<KeyspaceGc> LoadKeyspaceGc(const State& state, std::uint32_t keyspace) {
+  const std::string key = KeyspaceGcKey(keyspace);
+  const auto value = state.values.find(key);
+  if (value == state.values.end()) return KeyspaceGc();
+  Result<KeyspaceGc> gc = DecodeKeyspaceGc(value->second);
+  if (gc.ok()) return gc;
+  return Status(gc.status()).WithContext("etcd key " + key);
+}
+
+std::uint64_t EffectiveGcSafePoint(const State& state) {
+  std::uint64_t lowest = state.gc_safe_point;
+  for (const auto& [id, keyspace] : state.keyspaces) {
+    if (keyspace.state >= Keyspace::State::kArchived || !HasKeyspaceLevelGc(keyspace)) continue;
+    const Result<KeyspaceGc> gc = LoadKeyspaceGc(state, id);
+    lowest = std::min<std::uint64_t>(lowest, gc.ok() ? gc.value().gc_safe_point : 0);
+  }
+  return lowest;
+}
+
+}  // namespace rutile::placement

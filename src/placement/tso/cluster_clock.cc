@@ -1,0 +1,50 @@
+#include "placement/tso/cluster_clock.h"
+
+#include <algorithm>
+
+namespace rutile::placement {
+
+ClusterClock::ClusterClock(const Clock& machine)
+    : machine_(machine), offset_ms_(static_cast<std::int64_t>(machine.WallMillis()) - Elapsed()) {}
+
+std::int64_t ClusterClock::Elapsed() const {
+  return ToMilliseconds(machine_.Now().time_since_epoch());
+}
+
+std::uint64_t ClusterClock::WallMillis() const {
+  const std::int64_t now = Elapsed() + offset_ms_.load(std::memory_order_relaxed);
+  return static_cast<std::uint64_t>(std::max<std::int64_t>(now, 0));
+}
+
+std::int64_t ClusterClock::Ahead(std::uint64_t ms) const {
+  return static_cast<std::int64_t>(ms) - static_cast<std::int64_t>(WallMillis());
+}
+
+void ClusterClock::AtLeast(std::uint64_t ms) {
+  const std::int64_t wanted = static_cast<std::int64_t>(ms) - Elapsed();
+  std::int64_t offset = offset_ms_.load(std::memory_order_relaxed);
+  while (offset < wanted &&
+         !offset_ms_.compare_exchange_weak(offset, wanted, std::memory_order_relaxed)) {
+  }
+}
+
+void ClusterClock::Follow(std::uint64_t leader_ms) {
+  const std::int64_t ahead = Ahead(leader_ms);
+  if (ahead > -kStepMs) {
+    behind_since_ms_.store(kNotBehind, std::memory_order_relaxed);
+    // What was long on its way seems to come from somebody who is behind.
+    offset_ms_.fetch_add(std::max(ahead, -kBackMs), std::memory_order_relaxed);
+    return;
+  }
+  const std::int64_t now = Elapsed();
+  const std::int64_t since = std::min(behind_since_ms_.load(std::memory_order_relaxed), now);
+  const bool certain = now - since >= kDoubtMs;
+  behind_since_ms_.store(certain ? kNotBehind : since, std::memory_order_relaxed);
+  if (certain) offset_ms_.fetch_add(ahead, std::memory_order_relaxed);
+}
+
+void ClusterClock::Near(std::uint64_t wall_ms) {
+  offset_ms_.fetch_add(std::clamp(Ahead(wall_ms), -kBackMs, kForwardMs), std::memory_order_relaxed);
+}
+
+}  // namespace rutile::placement

@@ -1,0 +1,310 @@
+#include "rpc/admin/membership_calls.h"
+
+#include <algorithm>
+#include <chrono>
+#include <cstdint>
+#include <memory>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "base/host_port.h"
+#include "base/printable.h"
+#include "codec/api_version.h"
+#include "env/posix/posix_clock.h"
+#include "placement/cluster/replacement.h"
+#include "proto/rutile/node.pb.h"
+#include "rpc/admin/node_changes.h"
+#include "rpc/admin/replacement_guard.h"
+#include "store/repair/unsafe_recovery.h"
+
+namespace rutile::rpc {
+namespace {
+
+using placement::Placement;
+
+// A node whose clock is further off works, and people wonder about what it writes down.
+constexpr std::int64_t kClocksApartMs = 1000;
+
+template <class Response>
+void RefuseChange(const Status& status, Response* out) {
+  out->set_error(std::string(status.message()));
+  out->set_try_again(status.code() == Code::kUnavailable);
+}
+
+// Why a node cannot be one of this cluster, whatever its name.
+std::string WhyNot(const node::Node& node, const placement::State& state,
+                   const JoinRequest& request) {
+  const std::string api(codec::ToString(node.identity().api));
+  if (request.cluster_id() != 0 && request.cluster_id() != node.identity().cluster.value()) {
+    return "its data directory belongs to cluster " + std::to_string(request.cluster_id()) +
+           ", this is cluster " + ToString(node.identity().cluster) +
+           "; give an empty --data to join this one, or --join with a node of the other";
+  }
+  if (!request.api_version().empty() && request.api_version() != api) {
+    return "the cluster has keys of API version " + api + ", and --api-version is " +
+           Printable(request.api_version()) + "; leave it out";
+  }
+  if (!request.is_query() && request.cluster_version() < state.cluster_version) {
+    return "the cluster has version " + std::to_string(state.cluster_version) +
+           ", and this program takes part up to " + std::to_string(request.cluster_version()) +
+           "; run a newer one, without --cluster-version";
+  }
+  return {};
+}
+
+// A member keeps the name and the address that an earlier release has accepted.
+Status CheckJoiningNode(const placement::StoreInfo& info, const placement::State& known) {
+  const auto member = known.stores.find(info.id);
+  const bool is_member = member != known.stores.end();
+  if (!is_member || member->second.name != info.name) {
+    if (info.name.empty()) return Status(Code::kInvalidArgument, "the node has no name");
+    RUTILE_RETURN_IF_ERROR(CheckPrintable("the name", info.name));
+  }
+  if (is_member && member->second.address == info.address) return {};
+  RUTILE_RETURN_IF_ERROR(CheckPrintable("the address", info.address, kMaxAddressBytes));
+  return ParseHostPort(info.address).status();
+}
+
+std::string FreeName(const std::vector<placement::StoreStatus>& stores) {
+  std::set<std::string> taken;
+  for (const placement::StoreStatus& store : stores) taken.insert(store.info.name);
+  std::size_t number = stores.size() + 1;
+  while (taken.contains("n" + std::to_string(number))) ++number;
+  return "n" + std::to_string(number);
+}
+
+// Compares with this machine's clock. The cluster's own time may run ahead of all machines after an
+// election.
+std::string WarningOf(const std::vector<placement::StoreStatus>& stores, StoreId self,
+                      const JoinRequest& request) {
+  const bool is_own_clock_off = std::ranges::any_of(
+      stores, [&](const auto& store) { return store.info.id == self && store.clock_off_by; });
+  const std::int64_t ahead = static_cast<std::int64_t>(request.wall_ms()) -
+                             static_cast<std::int64_t>(posix::PosixClock().WallMillis());
+  if (is_own_clock_off || std::abs(ahead) <= kClocksApartMs) return {};
+  return "the clock of this node is " + std::to_string(std::abs(ahead) / 1000) + " s " +
+         (ahead > 0 ? "ahead of" : "behind") + " the cluster's: set it right, by NTP for example";
+}
+
+std::string WhyNotUnencrypted(const std::vector<placement::StoreStatus>& stores) {
+  const auto encrypted =
+      std::ranges::find_if(stores, [](const auto& store) { return store.news.is_encrypted; });
+  if (encrypted == stores.end()) return {};
+  return "the cluster is encrypted at rest (node " + encrypted->info.name +
+         " is), and this node would store its data unencrypted; give it an --encryption-key-file, "
+         "or --allow-unencrypted if that is intended";
+}
+
+void DescribeNode(const placement::StoreInfo& store, KnownNode* out) {
+  out->set_store_id(store.id.value());
+  out->set_name(store.name);
+  out->set_address(store.address);
+}
+
+// A node that joins, or asks whether it still belongs here.
+class JoinCall : public std::enable_shared_from_this<JoinCall> {
+ public:
+  JoinCall(node::Node& node, ReplacementGuard& guard, const JoinRequest& request,
+           JoinResponse* response, Done done)
+      : node_(node),
+        placement_(node.placement()),
+        guard_(guard),
+        request_(request),
+        response_(response),
+        done_(std::move(done)),
+        stores_(placement_.Stores()),
+        info_{.id = StoreId(request.store_id()),
+              .name = request.name(),
+              .address = request.address(),
+              .version = node::kReportedVersion} {}
+
+  void Run() {
+    const std::shared_ptr<const placement::State> state = placement_.View();
+    const bool is_of_cluster = request_.cluster_id() == node_.identity().cluster.value();
+    if (is_of_cluster && state->StateOf(info_.id) == placement::StoreState::kGone) {
+      response_->set_is_removed(true);
+      return End("it was removed from the cluster; to join again, give an empty --data");
+    }
+    std::string why = WhyNot(node_, *state, request_);
+    if (why.empty() && request_.needs_unencrypted_cluster()) why = WhyNotUnencrypted(stores_);
+    if (!why.empty() || request_.is_query()) return End(why);
+    response_->set_warning(WarningOf(stores_, placement_.self(), request_));
+    // This needs no quorum, so the node also learns what is wrong when there is none.
+    if (const Status planned = Plan(); !planned.ok()) return Fail(planned);
+    placement_.ReachVersion(placement::cluster_version::kMoves,
+                            [self = shared_from_this()](const Status& reached) {
+                              if (!reached.ok()) return self->Retry(reached);
+                              self->info_.id.IsZero() ? self->GetId() : self->ExecuteFrom(0);
+                            });
+  }
+
+ private:
+  // Returns the other stores that have the node's name or address.
+  std::vector<placement::StoreStatus> FindConflicts() const {
+    const bool is_member = placement_.FindNode(info_.id).has_value();
+    std::vector<placement::StoreStatus> conflicts;
+    for (const placement::StoreStatus& store : stores_) {
+      if (store.info.id == info_.id) continue;
+      // A member may ask again after it has replaced this store.
+      if (is_member && store.state == placement::StoreState::kLeaving) continue;
+      if (store.info.name == info_.name || store.info.address == info_.address) {
+        conflicts.push_back(store);
+      }
+    }
+    return conflicts;
+  }
+
+  // A node without a name inherits that of the store at its address.
+  std::string ChooseName() const {
+    for (const placement::StoreStatus& store : stores_) {
+      if (store.info.address == info_.address && store.state != placement::StoreState::kLeaving) {
+        return store.info.name;
+      }
+    }
+    return FreeName(placement_.Stores(/*with_gone=*/true));
+  }
+
+  // Returns kUnavailable if the node should ask again.
+  Status CheckConflicts(const std::vector<placement::StoreStatus>& conflicts) {
+    if (conflicts.empty()) return {};
+    for (const placement::StoreStatus& store : conflicts) {
+      DescribeNode(store.info, response_->add_conflicts());
+    }
+    for (const placement::StoreStatus& store : conflicts) {
+      const placement::StoreInfo& old = store.info;
+      if (std::ranges::count(request_.replaces(), old.id.value()) > 0) continue;
+      return Status(Code::kAlreadyExists, old.name == request_.name()
+                                              ? "the cluster has a node " + old.name + ", at " +
+                                                    old.address + "; choose another --name"
+                                              : "node " + old.name + " has the address " +
+                                                    old.address + "; choose another --listen");
+    }
+    return guard_.Check(conflicts);
+  }
+
+  // Checks the node's name and address, and chooses the commands that register it.
+  Status Plan() {
+    if (info_.id.IsZero() && info_.name.empty()) info_.name = ChooseName();
+    // Nodes that the cluster began with may not be in placement's state yet.
+    placement::State known;
+    for (const placement::StoreStatus& store : stores_) known.stores[store.info.id] = store.info;
+    const std::vector<placement::StoreStatus> conflicts = FindConflicts();
+    RUTILE_RETURN_IF_ERROR(CheckJoiningNode(info_, known));
+    RUTILE_RETURN_IF_ERROR(CheckConflicts(conflicts));
+
+    std::set<StoreId> replaced;
+    for (const placement::StoreStatus& store : conflicts) replaced.insert(store.info.id);
+    if (!replaced.empty()) {
+      commands_ = placement::ReplacementCommands(info_, replaced);
+    } else if (placement_.View()->stores.contains(info_.id)) {
+      commands_ = {placement::PutStore{info_}};
+    } else {
+      commands_ = {placement::AddStore{info_}};
+    }
+    return {};
+  }
+
+  void GetId() {
+    placement_.NewIds(1, [self = shared_from_this()](const Result<std::uint64_t>& id) {
+      if (!id.ok()) return self->Retry(id.status());
+      self->info_.id = StoreId(id.value());
+      self->End({});
+    });
+  }
+
+  void ExecuteFrom(std::size_t next) {
+    if (next == commands_.size()) return End({});
+    placement_.Execute(commands_[next],
+                       [self = shared_from_this(), next](const Result<std::string>& why) {
+                         if (!why.ok()) return self->Retry(why.status());
+                         if (!why.value().empty()) return self->End(why.value());
+                         self->ExecuteFrom(next + 1);
+                       });
+  }
+
+  // All steps of a join can be repeated, so an unknown outcome is no reason to give up.
+  void Retry(const Status& status) {
+    Fail(status.code() == Code::kDeadlineExceeded ? Status(Code::kUnavailable, status.message())
+                                                  : status);
+  }
+  void Fail(const Status& status) {
+    response_->set_try_again(status.code() == Code::kUnavailable);
+    End(std::string(status.message()));
+  }
+  void End(const std::string& error) {
+    response_->set_error(error);
+    response_->set_cluster_id(node_.identity().cluster.value());
+    response_->set_responder_store_id(placement_.self().value());
+    response_->set_store_id(info_.id.value());
+    response_->set_name(info_.name);
+    response_->set_api_version(std::string(codec::ToString(node_.identity().api)));
+    // The new one may be known here only in a moment.
+    if (!request_.is_query()) DescribeNode(info_, response_->add_nodes());
+    for (const placement::StoreStatus& store : placement_.Stores()) {
+      if (store.info.id != info_.id) DescribeNode(store.info, response_->add_nodes());
+    }
+    done_();
+  }
+
+  node::Node& node_;
+  Placement& placement_;
+  ReplacementGuard& guard_;
+  const JoinRequest request_;
+  JoinResponse* const response_;
+  Done done_;
+  const std::vector<placement::StoreStatus> stores_;  // As of the start of the call.
+  placement::StoreInfo info_;
+  std::vector<placement::Command> commands_;
+};
+
+template <class Response>
+auto Answering(Response* response, Done done) {
+  return [response, done = std::move(done)](const Status& status) mutable {
+    if (!status.ok()) RefuseChange(status, response);
+    done();
+  };
+}
+
+}  // namespace
+
+void RegisterMembershipCalls(node::Node& node, Methods* methods) {
+  methods->Handle<JoinRequest, JoinResponse>(
+      "/rutile.Node/Join", [&node, guard = std::make_shared<ReplacementGuard>(node)](
+                               const JoinRequest& request, JoinResponse* response, Done done) {
+        std::make_shared<JoinCall>(node, *guard, request, response, std::move(done))->Run();
+      });
+  methods->Handle<StatusRequest, StatusResponse>(
+      "/rutile.Node/Cluster",
+      [&node](const StatusRequest& /*request*/, StatusResponse* response, Done done) {
+        response->set_json(node.DescribeCluster());
+        done();
+      });
+  methods->Handle<GoOnAloneRequest, GoOnAloneResponse>(
+      "/rutile.Node/GoOnAlone",
+      [&node](const GoOnAloneRequest& request, GoOnAloneResponse* response, Done done) {
+        // Only `rutile recover` of earlier releases calls this.
+        node.store().salvage().TakeOver(
+            RegionId(request.region_id()), {},
+            [response, done = std::move(done)](const Status& status) mutable {
+              if (!status.ok()) response->set_error(std::string(status.message()));
+              done();
+            });
+      });
+  methods->Handle<SetNodeRequest, SetNodeResponse>(
+      "/rutile.Node/SetNode",
+      [&node](const SetNodeRequest& request, SetNodeResponse* response, Done done) {
+        if (!SetNodeRequest::State_IsValid(request.state())) {
+          return done(Status(Code::kInvalidArgument, "no such state of a node"));
+        }
+        const auto state = static_cast<placement::StoreState>(request.state());
+        if (request.replicas() != 0) {
+          return SetReplicas(node.placement(), request.replicas(),
+                             Answering(response, std::move(done)));
+        }
+        SetNodeState(node.placement(), request.node(), state, Answering(response, std::move(done)));
+      });
+}
+
+}  // namespace rutile::rpc

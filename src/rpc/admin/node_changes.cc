@@ -1,0 +1,152 @@
+#include "rpc/admin/node_changes.h"
+
+#include <algorithm>
+#include <cstddef>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "node/health/health_monitor.h"
+#include "placement/cluster/replacement.h"
+
+namespace rutile::rpc {
+namespace {
+
+using placement::Placement;
+using placement::StoreState;
+using placement::StoreStatus;
+
+// Who was not heard of for longer cannot take anything.
+constexpr Duration kNotHeard = Seconds(20);
+
+const StoreStatus* FindStore(const std::vector<StoreStatus>& stores, const std::string& named) {
+  const StoreStatus* at_address = nullptr;
+  for (const StoreStatus& store : stores) {
+    if (store.info.name == named) return &store;
+    // A replaced store may share its address with its successor.
+    const bool is_better = at_address == nullptr || at_address->state == StoreState::kLeaving;
+    if (store.info.address == named && is_better) at_address = &store;
+  }
+  if (at_address != nullptr) return at_address;
+  const auto by_id = std::ranges::find_if(
+      stores, [&](const StoreStatus& store) { return ToString(store.info.id) == named; });
+  return by_id == stores.end() ? nullptr : &*by_id;
+}
+
+// Why `node` cannot become that; empty: it can.
+std::string WhyNot(const Placement& placement, const std::vector<StoreStatus>& stores,
+                   const StoreStatus& node, StoreState state) {
+  std::size_t others = 0;
+  for (const StoreStatus& other : stores) {
+    const bool answers = other.silent_for && *other.silent_for <= kNotHeard;
+    const bool is_starting = other.state == StoreState::kFilling && !other.silent_for;
+    others += other.info.id != node.info.id && Serves(other.state) && (answers || is_starting);
+  }
+  if (state == StoreState::kDraining && others == 0) {
+    return "no other node is there to lead: end the draining of another one first";
+  }
+  if (state == StoreState::kGone) {
+    const bool answers = node.silent_for && *node.silent_for <= kNotHeard;
+    return answers ? "it was heard of just now: remove it instead" : "";
+  }
+  const std::uint64_t replicas = placement.replicas();
+  if (state != StoreState::kLeaving || others >= replicas) return {};
+  return "regions have " + std::to_string(replicas) + " replicas, and only " +
+         std::to_string(others) +
+         " other nodes are there to have them: let another node join first (`rutile node replace " +
+         node.info.name + " NEW` waits for it), or have fewer replicas (`rutile node replicas`). " +
+         "If its disk is lost, start an empty node with `rutile serve --name " + node.info.name +
+         " --join ADDRESS`, which replaces it";
+}
+
+void Execute(Placement& placement, placement::Command command, UniqueFunction<void(Status)> done) {
+  placement.ReachVersion(
+      placement::cluster_version::kMoves, [&placement, command = std::move(command),
+                                           done = std::move(done)](const Status& reached) mutable {
+        if (!reached.ok()) return done(reached);
+        placement.Execute(command,
+                          [done = std::move(done)](const Result<std::string>& result) mutable {
+                            done(result.status());
+                          });
+      });
+}
+
+// Takes back a replacement: the old store stays, and its successor is decommissioned instead.
+void UndoReplacement(Placement& placement, const StoreStatus& old, const StoreStatus& successor,
+                     UniqueFunction<void(Status)> done) {
+  constexpr Duration kRecently = Seconds(3);
+  const auto is_running = [&](const StoreStatus& store) {
+    return store.silent_for && *store.silent_for <= kRecently;
+  };
+  if (is_running(successor) || !is_running(old)) {
+    return done(Status(Code::kFailedPrecondition,
+                       "store " + ToString(old.info.id) + " was replaced by store " +
+                           ToString(successor.info.id) +
+                           "; to take that back, stop the new node and start the old one first"));
+  }
+  Execute(placement, placement::SetStoreState{.store = old.info.id},
+          [&placement, id = successor.info.id, done = std::move(done)](const Status& set) mutable {
+            if (!set.ok()) return done(set);
+            Execute(placement, placement::SetStoreState{.store = id, .state = StoreState::kLeaving},
+                    std::move(done));
+          });
+}
+
+// Returns the store that has replaced `node`, or null.
+const StoreStatus* SuccessorOf(const Placement& placement, const std::vector<StoreStatus>& stores,
+                               const StoreStatus& node) {
+  const auto state = placement.View();
+  const auto recorded = state->stores.find(node.info.id);
+  if (recorded == state->stores.end()) return nullptr;
+  const std::optional<StoreId> id = placement::FindSuccessor(*state, recorded->second);
+  const auto found =
+      std::ranges::find_if(stores, [&](const StoreStatus& store) { return store.info.id == id; });
+  return found == stores.end() ? nullptr : &*found;
+}
+
+}  // namespace
+
+void SetNodeState(Placement& placement, const std::string& node, StoreState state,
+                  UniqueFunction<void(Status)> done) {
+  const std::vector<StoreStatus> stores = placement.Stores();
+  const StoreStatus* found = FindStore(stores, node);
+  if (found == nullptr) {
+    std::string known;
+    for (const StoreStatus& store : stores) known += (known.empty() ? "" : ", ") + store.info.name;
+    return done(Status(Code::kNotFound, "there is no node " + node + "; there are " + known));
+  }
+  if (const StoreStatus* successor = SuccessorOf(placement, stores, *found)) {
+    if (state == StoreState::kServing) {
+      return UndoReplacement(placement, *found, *successor, std::move(done));
+    }
+    if (state != StoreState::kGone) return done({});  // It is already being decommissioned.
+  }
+  if (const std::string why = WhyNot(placement, stores, *found, state); !why.empty()) {
+    return done(Status(Code::kFailedPrecondition, why));
+  }
+  const placement::SetStoreState command{.store = found->info.id, .state = state};
+  if (state != StoreState::kGone) return Execute(placement, command, std::move(done));
+  // It may be what holds back the version of the cluster.
+  placement.Execute(command, [done = std::move(done)](const Result<std::string>& result) mutable {
+    done(result.status());
+  });
+}
+
+void SetReplicas(Placement& placement, std::uint64_t replicas, UniqueFunction<void(Status)> done) {
+  constexpr std::uint64_t kMost = placement::Picture::Region::kMostReplicas;
+  if (replicas == 0 || replicas > kMost) {
+    return done(Status(Code::kInvalidArgument, "a region has 1 to " + std::to_string(kMost) +
+                                                   " replicas, not " + std::to_string(replicas)));
+  }
+  Execute(placement, placement::SetReplicas{replicas},
+          [&placement, done = std::move(done)](const Status& set) mutable {
+            if (!set.ok()) return done(set);
+            // Placement stores the default with the same command, so the choice needs a mark.
+            Execute(
+                placement,
+                placement::PutValue{.key = node::HealthMonitor::kReplicasChosenKey, .value = "1"},
+                std::move(done));
+          });
+}
+
+}  // namespace rutile::rpc

@@ -1,0 +1,143 @@
+#include "rpc/admin/node_service.h"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "codec/api_version.h"
+#include "kv/split_keys.h"
+#include "proto/rutile/node.pb.h"
+#include "rpc/services/split_limits.h"
+#include "store/admin/member_change.h"
+
+namespace rutile::rpc {
+namespace {
+
+constexpr int kMaxMemberSteps = 64;
+
+store::MemberStep ToStep(const MemberStep& step) {
+  using Kind = store::MemberStep::Kind;
+  store::MemberStep out{.peer = {.id = PeerId(step.peer_id()), .store = StoreId(step.store_id())}};
+  switch (step.kind()) {
+    case MemberStep::PROMOTE: out.kind = Kind::kPromote; break;
+    case MemberStep::DEMOTE: out.kind = Kind::kDemote; break;
+    case MemberStep::REMOVE: out.kind = Kind::kRemove; break;
+    default: out.kind = Kind::kAddLearner; break;
+  }
+  return out;
+}
+
+// What stands in the way, and whether it may pass.
+template <class Response>
+void Refuse(const store::RegionError& error, Response* out) {
+  out->set_error(ToString(error));
+  const bool undetermined = std::holds_alternative<store::Undetermined>(error);
+  out->set_undetermined(undetermined);
+  out->set_try_again(!undetermined && !std::holds_alternative<store::EpochNotMatch>(error));
+}
+template <class Response>
+void Refuse(const Status& status, Response* out) {
+  if (status.ok()) return;
+  out->set_error(std::string(status.message()));
+  out->set_try_again(status.code() == Code::kUnavailable ||
+                     status.code() == Code::kResourceExhausted);
+}
+
+}  // namespace
+
+void NodeService::Register(Methods* methods) {
+  methods->Handle<StatusRequest, StatusResponse>(
+      "/rutile.Node/Status",
+      [this](const StatusRequest& request, StatusResponse* response, Done done) {
+        node_.CollectStatus(
+            [response, done = std::move(done)](std::string json) mutable {
+              response->set_json(std::move(json));
+              done();
+            },
+            {.is_brief = request.brief(), .region = RegionId(request.region_id())});
+      });
+  methods->Handle<ChangeMembersRequest, ChangeMembersResponse>(
+      "/rutile.Node/ChangeMembers",
+      [this](const ChangeMembersRequest& request, ChangeMembersResponse* response, Done done) {
+        ChangeMembers(request, response, std::move(done));
+      });
+  methods->Handle<SplitRegionRequest, SplitRegionResponse>(
+      "/rutile.Node/SplitRegion",
+      [this](const SplitRegionRequest& request, SplitRegionResponse* response, Done done) {
+        SplitRegion(request, response, std::move(done));
+      });
+  methods->Handle<TransferLeadershipRequest, TransferLeadershipResponse>(
+      "/rutile.Node/TransferLeadership",
+      [this](const TransferLeadershipRequest& request, TransferLeadershipResponse* /*response*/,
+             Done done) {
+        node_.TransferLeadership(RegionId(request.region_id()), PeerId(request.peer_id()));
+        done();
+      });
+}
+
+void NodeService::ChangeMembers(const ChangeMembersRequest& request,
+                                ChangeMembersResponse* response, Done done) {
+  // Placement adds a replica to every node that has none, so removing one rebuilds it.
+  const bool is_rebuild =
+      request.steps_size() == 1 && request.steps(0).kind() == MemberStep::REMOVE;
+  if (RegionId(request.region_id()) < store::kFirstUserRegion && !is_rebuild) {
+    response->set_error("region " + std::to_string(request.region_id()) +
+                        " keeps the members that the cluster chooses for placement");
+    return done();
+  }
+  if (request.steps_size() > kMaxMemberSteps) {
+    response->set_error("a membership change has at most " + std::to_string(kMaxMemberSteps) +
+                        " steps");
+    return done();
+  }
+  std::vector<store::MemberStep> steps;
+  for (const MemberStep& step : request.steps()) {
+    steps.push_back(ToStep(step));
+    if (step.kind() != MemberStep::ADD_LEARNER) continue;
+    const auto stores = node_.placement().Stores();
+    const auto known = std::ranges::find_if(
+        stores, [&](const auto& one) { return one.info.id == steps.back().peer.store; });
+    const bool leaves = known != stores.end() && known->state == placement::StoreState::kLeaving;
+    if (known != stores.end() && !leaves) continue;
+    response->set_error(leaves ? "node " + known->info.name + " is to leave the cluster"
+                               : "there is no store " + ToString(steps.back().peer.store));
+    return done();
+  }
+  node_.store().ChangeMembers(
+      {.region = RegionId(request.region_id())}, std::move(steps),
+      [response, done = std::move(done)](const store::ChangeOutcome& outcome) mutable {
+        std::visit([response](const auto& one) { Refuse(one, response); }, outcome);
+        done();
+      });
+}
+
+void NodeService::SplitRegion(const SplitRegionRequest& request, SplitRegionResponse* response,
+                              Done done) {
+  auto answer = [response, done = std::move(done)](const store::SplitOutcome& outcome) mutable {
+    if (const auto* parts = std::get_if<std::vector<store::Region>>(&outcome)) {
+      for (const store::Region& part : *parts) response->add_region_ids(part.id.value());
+    } else if (const auto* error = std::get_if<store::RegionError>(&outcome)) {
+      Refuse(*error, response);
+    } else {
+      Refuse(std::get<Status>(outcome), response);
+    }
+    done();
+  };
+  const store::RequestHeader header{.region = RegionId(request.region_id())};
+  if (!request.has_key()) return node_.splitter().SplitInHalf(header, std::move(answer));
+  if (Status status = CheckSplitKeys(std::vector{request.key()}); !status.ok()) {
+    return answer(std::move(status));
+  }
+  // Beside a border that they cannot read, clients would fail for good.
+  const bool is_encoded = node_.identity().api == codec::ApiVersion::kV2 ||
+                          kv::NeedsEncodedBorders(*node_.engine().GetSnapshot());
+  if (kv::AlignedBorder(request.key(), is_encoded) != request.key()) {
+    return answer(Status(Code::kFailedPrecondition,
+                         "clients of this cluster could not read that border: name the keyspace "
+                         "(--keyspace), or give a key of transactions (--txn)"));
+  }
+  node_.splitter().Split(header, {request.key()}, std::move(answer));
+}
+
+}  // namespace rutile::rpc

@@ -1,0 +1,116 @@
+#include "rpc/pd_api/pd_api.h"
+
+#include <charconv>
+#include <future>
+
+#include "rpc/server/guard.h"
+
+namespace rutile::rpc {
+namespace {
+
+constexpr Duration kPlacementTimeout = Seconds(10);
+
+template <class Outcome, class Start>
+Outcome AwaitOutcome(const Start& start) {
+  // The callback may run after this function has timed out.
+  const auto promise = std::make_shared<std::promise<Outcome>>();
+  std::future<Outcome> future = promise->get_future();
+  start([promise](Outcome outcome) { promise->set_value(std::move(outcome)); });
+  if (future.wait_for(kPlacementTimeout) == std::future_status::ready) return future.get();
+  return Status(Code::kDeadlineExceeded,
+                "placement did not answer in time; the outcome is unknown");
+}
+
+// Without this check, any web page could make changes through the browser of an operator.
+std::optional<HttpResponse> RejectBrowser(const HttpRequest& request) {
+  if (!request.headers.contains("origin")) return std::nullopt;
+  return HttpMessage(403, "web pages may not make changes: the request has an Origin header");
+}
+
+}  // namespace
+
+std::optional<HttpResponse> AuthorizeHttp(Guard& guard, const HttpRequest& request,
+                                          std::string_view method) {
+  const auto caller =
+      guard.CallerOf({.peer = request.peer,
+                      .token = std::string(BearerToken(request.Header(kAuthorization))),
+                      .certificate = request.certificate});
+  const std::optional<Caller::Denial> denial = caller->Admit(method, nullptr);
+  if (!denial) return std::nullopt;
+  if (!denial->is_unknown) return HttpMessage(403, denial->why);
+  HttpResponse response = HttpMessage(401, denial->why);
+  response.headers.emplace_back("WWW-Authenticate", R"(Bearer realm="rutile")");
+  return response;
+}
+
+void PdApi::Get(std::string_view pattern, HttpHandler handler, RouteCost cost) {
+  Add("GET", pattern, cost, std::move(handler));
+}
+
+void PdApi::ClientChange(std::string method, std::string_view pattern, std::string grpc_method,
+                         HttpHandler handler) {
+  Add(std::move(method), pattern, RouteCost::kBlocking,
+      [options = options_, grpc_method = std::move(grpc_method),
+       handler = std::move(handler)](const HttpRequest& request) -> Result<HttpResponse> {
+        if (options.guard != nullptr) {
+          if (auto denial = AuthorizeHttp(*options.guard, request, grpc_method)) return *denial;
+        } else if (options.is_encrypted || options.is_guarded()) {
+          return HttpMessage(403,
+                             "the status port is read-only under TLS or access control; send the "
+                             "request to the clients' port");
+        }
+        if (auto rejection = RejectBrowser(request)) return *rejection;
+        return handler(request);
+      });
+}
+
+void PdApi::OperatorChange(std::string method, std::string_view pattern, HttpHandler handler) {
+  Add(std::move(method), pattern, RouteCost::kBlocking,
+      [options = options_,
+       handler = std::move(handler)](const HttpRequest& request) -> Result<HttpResponse> {
+        if (options.is_encrypted || options.is_guarded()) {
+          return HttpMessage(403,
+                             "nodes cannot be changed over HTTP under TLS or access control; use "
+                             "`rutile node`");
+        }
+        if (auto rejection = RejectBrowser(request)) return *rejection;
+        return handler(request);
+      });
+}
+
+void PdApi::Reject(std::string method, std::string_view pattern, std::string reason) {
+  Add(std::move(method), pattern, RouteCost::kInstant,
+      [reason = std::move(reason)](const HttpRequest&) { return HttpMessage(400, reason); });
+}
+
+void PdApi::Add(std::string method, std::string_view pattern, RouteCost cost, HttpHandler handler) {
+  router_.Add({.method = std::move(method),
+               .pattern = (pattern.starts_with('/') ? "" : "/pd/api/v1/") + std::string(pattern),
+               .cost = cost,
+               .handler = std::move(handler)});
+}
+
+Result<std::uint64_t> ParseUnsignedParam(std::string_view what, std::string_view text) {
+  std::uint64_t number = 0;
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
+  if (error == std::errc() && end == text.data() + text.size()) return number;
+  return Status(Code::kInvalidArgument, std::string(what) + " must be an unsigned integer, not '" +
+                                            std::string(text) + "'");
+}
+
+Status AwaitStatus(const std::function<void(UniqueFunction<void(Status)>)>& start) {
+  return AwaitOutcome<Status>(start);
+}
+
+Result<std::string> AwaitCommand(placement::Placement& placement,
+                                 const placement::Command& command) {
+  return AwaitOutcome<Result<std::string>>(
+      [&](auto done) { placement.Execute(command, std::move(done)); });
+}
+
+Result<std::shared_ptr<const placement::State>> AwaitCurrentState(placement::Placement& placement) {
+  return AwaitOutcome<Result<std::shared_ptr<const placement::State>>>(
+      [&](auto done) { placement.CurrentView(std::move(done)); });
+}
+
+}  // namespace rutile::rpc

@@ -1,0 +1,286 @@
+#include "rpc/pd_api/pd_json.h"
+
+#include <algorithm>
+#include <array>
+#include <cstddef>
+#include <ctime>
+#include <map>
+#include <nlohmann/json.hpp>
+#include <optional>
+#include <utility>
+
+#include "base/json.h"
+#include "crypto/digest.h"
+#include "proto/keyspacepb.pb.h"
+#include "proto/metapb.pb.h"
+#include "rpc/services/convert.h"
+
+namespace rutile::rpc {
+namespace {
+
+using Json = nlohmann::ordered_json;
+using placement::Placement;
+using placement::Route;
+using placement::StoreState;
+using placement::StoreStatus;
+
+constexpr char kEvictLeader[] = "evict-leader-scheduler";
+
+std::string Hex(std::string_view bytes) {
+  static constexpr char kDigits[] = "0123456789ABCDEF";
+  std::string out;
+  for (const char c : bytes) {
+    const auto byte = static_cast<unsigned char>(c);
+    out += {kDigits[byte >> 4], kDigits[byte & 15]};
+  }
+  return out;
+}
+
+std::string Utc(std::uint64_t ms) {
+  const auto seconds = static_cast<std::time_t>(ms / 1000);
+  std::tm utc = {};
+  ::gmtime_r(&seconds, &utc);
+  std::array<char, 32> text = {};
+  std::strftime(text.data(), text.size(), "%Y-%m-%dT%H:%M:%SZ", &utc);
+  return text.data();
+}
+
+Json MemberJson(const std::string& scheme, const placement::Member& member) {
+  const std::string url = scheme + "://" + member.address;
+  return {{"name", member.name},
+          {"member_id", member.store.value()},
+          {"peer_urls", {url}},
+          {"client_urls", {url}}};
+}
+
+std::string_view StateName(const StoreStatus& store) {
+  // As the placement driver has them.
+  constexpr Duration kDisconnected = Seconds(20);
+  constexpr Duration kDown = Seconds(1800);
+  if (store.state == StoreState::kGone) return "Tombstone";
+  if (store.state == StoreState::kLeaving) return "Offline";
+  if (!store.silent_for || *store.silent_for > kDown) return "Down";
+  return *store.silent_for > kDisconnected ? "Disconnected" : "Up";
+}
+
+Json StoreJson(const node::DrawnCluster& drawn, const StoreStatus& store, std::uint64_t now_ms) {
+  metapb::Store meta;
+  ToProto(store.state, &meta);
+  Json labels = Json::array();
+  if (!store.news.zone.empty()) labels.push_back({{"key", "zone"}, {"value", store.news.zone}});
+  Json json = {{"id", store.info.id.value()},
+               {"address", store.info.address},
+               {"state", static_cast<int>(meta.state())},
+               {"node_state", static_cast<int>(meta.node_state())},
+               {"labels", std::move(labels)},
+               {"version", store.info.version},
+               {"peer_address", store.info.address},
+               {"status_address", store.news.status_address},
+               {"state_name", StateName(store)}};
+  const auto place = drawn.places.find(store.info.id);
+  const node::DrawnCluster::Share share =
+      place == drawn.places.end() ? node::DrawnCluster::Share() : drawn.shares[place->second];
+  Json status = {{"capacity", std::to_string(store.news.free_mib + share.mib) + "MiB"},
+                 {"available", std::to_string(store.news.free_mib) + "MiB"},
+                 {"used_size", std::to_string(share.mib) + "MiB"},
+                 {"leader_count", share.leaders},
+                 {"leader_weight", 1},
+                 {"leader_score", share.leaders},
+                 {"leader_size", share.led_mib},
+                 {"region_count", share.regions},
+                 {"region_weight", 1},
+                 {"region_score", share.mib},
+                 {"region_size", share.mib}};
+  if (store.silent_for) {
+    const auto silent_ms = std::chrono::duration_cast<std::chrono::milliseconds>(*store.silent_for);
+    const std::uint64_t heard_ms = now_ms - static_cast<std::uint64_t>(silent_ms.count());
+    json["last_heartbeat"] = heard_ms * 1'000'000;
+    status["last_heartbeat_ts"] = Utc(heard_ms);
+  }
+  return {{"store", std::move(json)}, {"status", std::move(status)}};
+}
+
+Json PeerJson(const store::Peer& peer) {
+  const bool is_learner = peer.role == store::PeerRole::kLearner;
+  Json json = {{"id", peer.id.value()},
+               {"store_id", peer.store.value()},
+               {"role_name", is_learner ? "Learner" : "Voter"}};
+  if (is_learner) json["is_learner"] = true;
+  return json;
+}
+
+Json RegionJson(const Placement& placement, const Route& route) {
+  const store::Region& region = route.region;
+  Json json = {
+      {"id", region.id.value()},
+      {"start_key", Hex(region.start_key)},
+      {"end_key", Hex(region.end_key)},
+      {"epoch", {{"conf_ver", region.epoch.conf_version}, {"version", region.epoch.version}}},
+      {"peers", Json::array()}};
+  for (const store::Peer& peer : region.peers) json["peers"].push_back(PeerJson(peer));
+  json["leader"] = route.leader ? PeerJson(*route.leader) : Json::object();
+  json["written_bytes"] = 0;  // Nobody counts them by region.
+  json["read_bytes"] = 0;
+  json["approximate_size"] = placement.SizeOf(region.id);
+  json["approximate_keys"] = 0;
+  return json;
+}
+
+}  // namespace
+
+std::string PdHealth(const std::string& scheme, const std::vector<placement::Member>& members,
+                     const std::vector<StoreStatus>& stores) {
+  constexpr Duration kMissed = Seconds(5);
+  Json json = Json::array();
+  for (const placement::Member& member : members) {
+    const bool is_heard = std::ranges::any_of(stores, [&](const StoreStatus& store) {
+      return store.info.id == member.store && store.silent_for && *store.silent_for <= kMissed;
+    });
+    json.push_back({{"name", member.name},
+                    {"member_id", member.store.value()},
+                    {"client_urls", {scheme + "://" + member.address}},
+                    {"health", is_heard}});
+  }
+  return DumpJson(json);
+}
+
+std::string PdMember(const std::string& scheme, const placement::Member& member) {
+  return DumpJson(MemberJson(scheme, member));
+}
+
+std::string PdMembers(const std::string& scheme, const Placement& placement) {
+  Json json = {{"header", {{"cluster_id", placement.cluster().value()}}},
+               {"members", Json::array()}};
+  for (const placement::Member& member : placement.members()) {
+    json["members"].push_back(MemberJson(scheme, member));
+  }
+  if (const std::optional<placement::Member> leader = placement.Leader()) {
+    json["leader"] = MemberJson(scheme, *leader);
+    json["etcd_leader"] = json["leader"];
+  }
+  return DumpJson(json);
+}
+
+std::string PdStores(const node::DrawnCluster& drawn, const std::vector<StoreStatus>& stores,
+                     unsigned states, std::uint64_t now_ms) {
+  Json json = {{"count", 0}, {"stores", Json::array()}};
+  for (const StoreStatus& store : stores) {
+    metapb::Store meta;
+    ToProto(store.state, &meta);
+    if ((states >> meta.state() & 1U) == 0) continue;
+    json["stores"].push_back(StoreJson(drawn, store, now_ms));
+  }
+  json["count"] = json["stores"].size();
+  return DumpJson(json);
+}
+
+std::string PdStore(const node::DrawnCluster& drawn, const StoreStatus& store,
+                    std::uint64_t now_ms) {
+  return DumpJson(StoreJson(drawn, store, now_ms));
+}
+
+std::string PdRegion(const Placement& placement, const Route& route) {
+  return DumpJson(RegionJson(placement, route));
+}
+
+std::string PdRegions(const Placement& placement, const std::vector<Route>& routes) {
+  Json json = {{"count", routes.size()}, {"regions", Json::array()}};
+  for (const Route& route : routes) json["regions"].push_back(RegionJson(placement, route));
+  return DumpJson(json);
+}
+
+std::string PdRegionStats(const Placement& placement, const std::vector<Route>& routes) {
+  std::uint64_t mib = 0, empty = 0;
+  std::map<std::string, std::uint64_t> leaders, peers, leader_mib, peer_mib;
+  for (const Route& route : routes) {
+    const std::uint32_t size = placement.SizeOf(route.region.id);
+    mib += size;
+    if (size == 0) ++empty;
+    for (const store::Peer& peer : route.region.peers) {
+      ++peers[ToString(peer.store)];
+      peer_mib[ToString(peer.store)] += size;
+    }
+    if (!route.leader) continue;
+    ++leaders[ToString(route.leader->store)];
+    leader_mib[ToString(route.leader->store)] += size;
+  }
+  return DumpJson(Json{{"count", routes.size()},
+                       {"empty_count", empty},
+                       {"storage_size", mib},
+                       {"storage_keys", 0},
+                       {"store_leader_count", leaders},
+                       {"store_peer_count", peers},
+                       {"store_leader_size", leader_mib},
+                       {"store_peer_size", peer_mib}});
+}
+
+std::string PdSchedulers(const std::vector<StoreStatus>& stores) {
+  Json json = {"balance-region-scheduler", "balance-leader-scheduler"};
+  const bool any = std::ranges::any_of(
+      stores, [](const StoreStatus& store) { return store.state == StoreState::kDraining; });
+  if (any) json.push_back(kEvictLeader);
+  return DumpJson(json);
+}
+
+std::string PdEvictedStores(const std::vector<StoreStatus>& stores) {
+  Json ranges = Json::object();
+  for (const StoreStatus& store : stores) {
+    if (store.state != StoreState::kDraining) continue;
+    ranges[ToString(store.info.id)] = {{{"start-key", ""}, {"end-key", ""}}};
+  }
+  return DumpJson(Json{{"store-id-ranges", std::move(ranges)}});
+}
+
+std::string PdLabelRules(const placement::SchedulingRules& rules, std::uint64_t now_ms) {
+  Json json = Json::array();
+  for (const auto& [id, pause] : rules.pauses) {
+    const std::uint64_t left_ms = pause.expires_at_ms - std::min(pause.expires_at_ms, now_ms);
+    const Json label = {
+        {"key", "schedule"}, {"value", "deny"}, {"ttl", std::to_string(left_ms) + "ms"}};
+    Json ranges = Json::array();
+    for (const KeyRange& range : pause.ranges) {
+      ranges.push_back(
+          {{"start_key", crypto::ToHex(range.lower)}, {"end_key", crypto::ToHex(range.upper)}});
+    }
+    json.push_back({{"id", id},
+                    {"index", pause.index},
+                    {"labels", Json::array({label})},
+                    {"rule_type", "key-range"},
+                    {"data", std::move(ranges)}});
+  }
+  return DumpJson(json);
+}
+
+std::string PdRuleGroup(const placement::SchedulingRules& rules, const std::string& id) {
+  const auto group = rules.groups.find(id);
+  if (group == rules.groups.end()) return "{}";
+  return DumpJson(
+      Json{{"id", id}, {"index", group->second.index}, {"override", group->second.overrides}});
+}
+
+std::string PdScheduleConfig(const placement::SchedulingRules& rules) {
+  const std::uint64_t limit = rules.merge_limit.value_or(placement::Planner::Limits().merges);
+  return DumpJson(Json{{"merge-schedule-limit", limit}});
+}
+
+std::string PdKeyspace(const placement::Keyspace& keyspace) {
+  const auto state = static_cast<keyspacepb::KeyspaceState>(keyspace.state);
+  return DumpJson(Json{{"id", keyspace.id},
+                       {"name", keyspace.name},
+                       {"state", keyspacepb::KeyspaceState_Name(state)},
+                       {"created_at", keyspace.created_at},
+                       {"state_changed_at", keyspace.state_changed_at},
+                       {"config", keyspace.config}});
+}
+
+std::string PdMinResolvedTs(std::uint64_t min, const std::map<StoreId, std::uint64_t>* stores) {
+  nlohmann::json by_store;
+  if (stores != nullptr) {
+    for (const auto& [id, timestamp] : *stores) by_store[ToString(id)] = timestamp;
+  }
+  return DumpJson(nlohmann::json{{"min_resolved_ts", min},
+                                 {"is_real_time", true},
+                                 {"stores_min_resolved_ts", std::move(by_store)}});
+}
+
+}  // namespace rutile::rpc

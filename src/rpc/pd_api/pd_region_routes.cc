@@ -1,0 +1,122 @@
+// PD's routes that say where regions are.
+
+#include <algorithm>
+#include <charconv>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "crypto/digest.h"
+#include "rpc/pd_api/pd_json.h"
+#include "rpc/pd_api/pd_routes.h"
+
+namespace rutile::rpc {
+namespace {
+
+// Decodes a key as the request's "format" parameter says.
+Result<std::string> DecodeKeyParam(const HttpRequest& request, std::string key) {
+  const std::string format = request.Param("format").value_or("");
+  if (format.empty() || format == "raw") return key;
+  if (format != "hex") {
+    return Status(Code::kInvalidArgument, "format must be hex or raw, not '" + format + "'");
+  }
+  std::optional<std::string> decoded = crypto::FromHex(key);
+  if (!decoded) return Status(Code::kInvalidArgument, "the key '" + key + "' is not valid hex");
+  return *std::move(decoded);
+}
+
+// Returns how many regions to list, with PD's default and maximum. Zero means all of them.
+Result<std::size_t> ParseRegionLimit(const HttpRequest& request) {
+  constexpr std::size_t kDefaultLimit = 16;
+  constexpr std::int64_t kMaxLimit = 10240;
+  const std::string text = request.Param("limit").value_or("");
+  if (text.empty()) return kDefaultLimit;
+  std::int64_t limit = 0;
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), limit);
+  if (error != std::errc() || end != text.data() + text.size()) {
+    return Status(Code::kInvalidArgument, "limit must be an integer, not '" + text + "'");
+  }
+  return static_cast<std::size_t>(std::clamp<std::int64_t>(limit, 0, kMaxLimit));
+}
+
+Result<HttpResponse> GetRegionById(const placement::Placement& placement,
+                                   const HttpRequest& request) {
+  RUTILE_ASSIGN_OR_RETURN(const std::uint64_t id,
+                          ParseUnsignedParam("the region id", request.captures[0]));
+  if (id == 0) return HttpMessage(400, "[PD:region:ErrRegionInvalidID]invalid region id");
+  const std::optional<placement::Route> route = placement.FindRoute(RegionId(id));
+  if (route) return HttpResponse{.body = PdRegion(placement, *route)};
+  return HttpMessage(404,
+                     "[PD:region:ErrRegionNotFound]region " + std::to_string(id) + " not found");
+}
+
+Result<HttpResponse> GetRegionByKey(const placement::Placement& placement,
+                                    const HttpRequest& request) {
+  // PD decodes this part of the path like a query, so '+' stands for a space.
+  RUTILE_ASSIGN_OR_RETURN(std::string text, UnescapeQuery(request.captures[0]));
+  RUTILE_ASSIGN_OR_RETURN(const std::string key, DecodeKeyParam(request, std::move(text)));
+  const std::optional<placement::Route> route = placement.FindRoute(key);
+  if (route) return HttpResponse{.body = PdRegion(placement, *route)};
+  return HttpMessage(404, "[PD:region:ErrRegionNotFound]region not found");
+}
+
+Result<HttpResponse> ListRegionsInRange(const placement::Placement& placement,
+                                        const HttpRequest& request) {
+  RUTILE_ASSIGN_OR_RETURN(const std::string start,
+                          DecodeKeyParam(request, request.Param("key").value_or("")));
+  RUTILE_ASSIGN_OR_RETURN(const std::string end,
+                          DecodeKeyParam(request, request.Param("end_key").value_or("")));
+  RUTILE_ASSIGN_OR_RETURN(const std::size_t limit, ParseRegionLimit(request));
+  return HttpResponse{.body = PdRegions(placement, placement.ScanRoutes(start, end, limit))};
+}
+
+Result<HttpResponse> ListRegionsOfStore(const placement::Placement& placement,
+                                        const HttpRequest& request) {
+  RUTILE_ASSIGN_OR_RETURN(const std::uint64_t id,
+                          ParseUnsignedParam("the store id", request.captures[0]));
+  std::string type = request.Param("type").value_or("");
+  if (type.empty()) type = "all";
+  if (type != "all" && type != "leader" && type != "follower" && type != "learner") {
+    return HttpMessage(400, "type must be all, leader, follower or learner, not '" + type + "'");
+  }
+  std::vector<placement::Route> routes = placement.ScanRoutes("", "", 0);
+  std::erase_if(routes, [&](const placement::Route& route) {
+    const store::Peer* peer = route.region.PeerOn(StoreId(id));
+    if (peer == nullptr) return true;
+    if (type == "all") return false;
+    if (peer->role == store::PeerRole::kLearner) return type != "learner";
+    return type != (route.leader && route.leader->id == peer->id ? "leader" : "follower");
+  });
+  return HttpResponse{.body = PdRegions(placement, routes)};
+}
+
+Result<HttpResponse> GetRegionStats(const placement::Placement& placement,
+                                    const HttpRequest& request) {
+  RUTILE_ASSIGN_OR_RETURN(const std::string start,
+                          DecodeKeyParam(request, request.Param("start_key").value_or("")));
+  RUTILE_ASSIGN_OR_RETURN(const std::string end,
+                          DecodeKeyParam(request, request.Param("end_key").value_or("")));
+  return HttpResponse{.body = PdRegionStats(placement, placement.ScanRoutes(start, end, 0))};
+}
+
+}  // namespace
+
+void AddPdRegionRoutes(PdApi& api, const placement::Placement& placement) {
+  const auto get = [&](std::string_view pattern, auto handler) {
+    api.Get(pattern, [&placement, handler](const HttpRequest& request) {
+      return handler(placement, request);
+    });
+  };
+  get("region/id/{}", GetRegionById);
+  get("region/key/{...}", GetRegionByKey);
+  get("regions/key", ListRegionsInRange);
+  get("regions/store/{}", ListRegionsOfStore);
+  get("stats/region", GetRegionStats);
+  api.Get("regions", [&placement](const HttpRequest&) {
+    return HttpResponse{.body = PdRegions(placement, placement.ScanRoutes("", "", 0))};
+  });
+}
+
+}  // namespace rutile::rpc

@@ -1,0 +1,275 @@
+#include "rpc/pd_api/pd_requests.h"
+
+#include <algorithm>
+#include <array>
+#include <charconv>
+#include <cmath>
+#include <nlohmann/json.hpp>
+
+#include "base/json.h"
+#include "crypto/digest.h"
+#include "placement/keyspace/keyspace.h"
+
+namespace rutile::rpc {
+namespace {
+
+using BodyJson = nlohmann::json;
+
+Status MalformedBody(std::string_view why) { return Status(Code::kInvalidArgument, why); }
+
+Status NoPlacementPolicies() {
+  return Status(Code::kUnimplemented,
+                "Rutile places all regions alike: it has no placement policies or attributes");
+}
+
+Result<BodyJson> ParseBody(std::string_view body, BodyJson::value_t type) {
+  BodyJson json = ParseJson<BodyJson>(body);
+  if (json.type() == type) return Result<BodyJson>(std::move(json));
+  return MalformedBody(std::string("the body must be a JSON ") + BodyJson(type).type_name() +
+                       " that is nested at most " + std::to_string(kMaxJsonDepth) + " deep");
+}
+
+// Returns null if the member is absent, or if `object` is not an object.
+const BodyJson& MemberOf(const BodyJson& object, const char* name) {
+  static const BodyJson absent;
+  const auto found = object.find(name);
+  return found == object.end() ? absent : *found;
+}
+
+// Go encodes an empty slice as null.
+bool IsList(const BodyJson& json) { return json.is_array() || json.is_null(); }
+
+Result<std::string> StringMember(const BodyJson& object, const char* name) {
+  const BodyJson& member = MemberOf(object, name);
+  if (!member.is_string()) return MalformedBody(std::string("'") + name + "' must be a string");
+  return member.get<std::string>();
+}
+
+Result<std::string> IdMember(const BodyJson& object, const char* name) {
+  constexpr std::size_t kMaxIdBytes = 1024;
+  RUTILE_ASSIGN_OR_RETURN(std::string id, StringMember(object, name));
+  if (!id.empty() && id.size() <= kMaxIdBytes) return id;
+  return MalformedBody(std::string("'") + name + "' must have 1 to " + std::to_string(kMaxIdBytes) +
+                       " bytes");
+}
+
+Result<std::int64_t> IndexMember(const BodyJson& object) {
+  const BodyJson& index = MemberOf(object, "index");
+  if (index.is_null()) return std::int64_t{0};
+  if (!index.is_number_integer()) return MalformedBody("'index' must be an integer");
+  return index.get<std::int64_t>();
+}
+
+Result<std::string> HexMember(const BodyJson& object, const char* name) {
+  RUTILE_ASSIGN_OR_RETURN(const std::string digits, StringMember(object, name));
+  std::optional<std::string> key = crypto::FromHex(digits);
+  if (!key) return MalformedBody(std::string("'") + name + "' is not valid hex");
+  return *std::move(key);
+}
+
+Result<std::vector<std::string>> ReadRuleIds(const BodyJson& list) {
+  const auto is_string = [](const BodyJson& id) { return id.is_string(); };
+  if (!IsList(list) || !std::all_of(list.begin(), list.end(), is_string)) {
+    return MalformedBody("rule ids must be an array of strings");
+  }
+  std::vector<std::string> ids;
+  ids.reserve(list.size());
+  for (const BodyJson& id : list) ids.push_back(id.get<std::string>());
+  return ids;
+}
+
+// Returns for how many milliseconds the labels pause scheduling.
+Result<std::uint64_t> ReadPauseLabels(const BodyJson& labels) {
+  if (!labels.is_array() || labels.empty()) return MalformedBody("the rule has no labels");
+  std::uint64_t longest = 0;
+  for (const BodyJson& label : labels) {
+    if (MemberOf(label, "key") != "schedule" || MemberOf(label, "value") != "deny" ||
+        MemberOf(label, "ttl").is_null()) {
+      return NoPlacementPolicies();
+    }
+    if (!MemberOf(label, "start_at").is_null()) {
+      return Status(Code::kUnimplemented, "'start_at' is not supported: a TTL counts from now");
+    }
+    RUTILE_ASSIGN_OR_RETURN(const std::string ttl, StringMember(label, "ttl"));
+    RUTILE_ASSIGN_OR_RETURN(const std::uint64_t millis, ParseTtlMillis(ttl));
+    longest = std::max(longest, millis);
+  }
+  return longest;
+}
+
+Status ReadLabelRule(const BodyJson& rule, std::uint64_t now_ms, LabelRulePatch* patch) {
+  placement::SchedulingPause pause;
+  RUTILE_ASSIGN_OR_RETURN(const std::uint64_t ttl, ReadPauseLabels(MemberOf(rule, "labels")));
+  pause.expires_at_ms = now_ms + ttl;
+  RUTILE_ASSIGN_OR_RETURN(std::string id, IdMember(rule, "id"));
+  RUTILE_ASSIGN_OR_RETURN(pause.index, IndexMember(rule));
+  const BodyJson& data = MemberOf(rule, "data");
+  if (MemberOf(rule, "rule_type") != "key-range" || !data.is_array() || data.empty()) {
+    return MalformedBody("'rule_type' must be key-range, and 'data' must list key ranges");
+  }
+  for (const BodyJson& entry : data) {
+    KeyRange& range = pause.ranges.emplace_back();
+    RUTILE_ASSIGN_OR_RETURN(range.lower, HexMember(entry, "start_key"));
+    RUTILE_ASSIGN_OR_RETURN(range.upper, HexMember(entry, "end_key"));
+    if (range.empty()) return MalformedBody("'end_key' must be greater than 'start_key'");
+  }
+  patch->sets[std::move(id)] = std::move(pause);
+  return {};
+}
+
+}  // namespace
+
+Result<std::uint64_t> ParseTtlMillis(std::string_view text) {
+  constexpr std::array<std::pair<std::string_view, double>, 7> kUnits = {{{"ns", 1e-6},
+                                                                          {"us", 1e-3},
+                                                                          {"\xC2\xB5s", 1e-3},
+                                                                          {"ms", 1},
+                                                                          {"s", 1e3},
+                                                                          {"m", 6e4},
+                                                                          {"h", 36e5}}};
+  constexpr double kMaxMillis = 365 * 24 * 36e5;
+  constexpr std::string_view kDigits = "0123456789.";
+  const Status malformed =
+      MalformedBody("'ttl' must be a positive duration of at most a year, such as 5m0s");
+  double total = 0;
+  while (!text.empty()) {
+    const std::string_view digits = text.substr(0, text.find_first_not_of(kDigits));
+    text.remove_prefix(digits.size());
+    const std::string_view name = text.substr(0, text.find_first_of(kDigits));
+    text.remove_prefix(name.size());
+    double number = 0;
+    const auto [end, error] = std::from_chars(digits.data(), digits.data() + digits.size(), number);
+    const auto* unit = std::ranges::find(kUnits, name, &std::pair<std::string_view, double>::first);
+    if (error != std::errc() || end != digits.data() + digits.size() || unit == kUnits.end()) {
+      return malformed;
+    }
+    total += number * unit->second;
+  }
+  if (total <= 0 || total > kMaxMillis) return malformed;
+  return static_cast<std::uint64_t>(std::ceil(total));
+}
+
+Result<LabelRulePatch> ParseLabelRule(std::string_view body, std::uint64_t now_ms) {
+  RUTILE_ASSIGN_OR_RETURN(const BodyJson rule, ParseBody(body, BodyJson::value_t::object));
+  LabelRulePatch patch;
+  RUTILE_RETURN_IF_ERROR(ReadLabelRule(rule, now_ms, &patch));
+  return patch;
+}
+
+Result<LabelRulePatch> ParseLabelRulePatch(std::string_view body, std::uint64_t now_ms) {
+  RUTILE_ASSIGN_OR_RETURN(const BodyJson json, ParseBody(body, BodyJson::value_t::object));
+  LabelRulePatch patch;
+  RUTILE_ASSIGN_OR_RETURN(patch.deletes, ReadRuleIds(MemberOf(json, "deletes")));
+  const BodyJson& sets = MemberOf(json, "sets");
+  if (!IsList(sets)) return MalformedBody("'sets' must be an array of rules");
+  for (const BodyJson& rule : sets) RUTILE_RETURN_IF_ERROR(ReadLabelRule(rule, now_ms, &patch));
+  return patch;
+}
+
+Result<std::vector<std::string>> ParseRuleIds(std::string_view body) {
+  if (body.empty()) return std::vector<std::string>();
+  return ReadRuleIds(ParseJson<BodyJson>(body));
+}
+
+Result<std::pair<std::string, placement::RuleGroup>> ParseRuleGroup(std::string_view body) {
+  RUTILE_ASSIGN_OR_RETURN(const BodyJson json, ParseBody(body, BodyJson::value_t::object));
+  RUTILE_ASSIGN_OR_RETURN(std::string id, IdMember(json, "id"));
+  RUTILE_ASSIGN_OR_RETURN(const std::int64_t index, IndexMember(json));
+  const BodyJson& overrides = MemberOf(json, "override");
+  if (!overrides.is_null() && !overrides.is_boolean()) {
+    return MalformedBody("'override' must be true or false");
+  }
+  return std::pair(std::move(id), placement::RuleGroup{.index = index,
+                                                       .overrides = overrides.is_boolean() &&
+                                                                    overrides.get<bool>()});
+}
+
+Status CheckRuleDeletion(std::string_view group, std::string_view id) {
+  // In PD, this is the rule that gives every region its replicas.
+  if (group != "pd" || id != "default") return {};
+  return Status(Code::kUnimplemented,
+                "the default placement rule cannot be deleted; see `rutile node replicas`");
+}
+
+Status CheckRuleBatch(std::string_view body) {
+  RUTILE_ASSIGN_OR_RETURN(const BodyJson batch, ParseBody(body, BodyJson::value_t::array));
+  for (const BodyJson& operation : batch) {
+    RUTILE_ASSIGN_OR_RETURN(const std::string action, StringMember(operation, "action"));
+    if (action != "del") return NoPlacementPolicies();
+    RUTILE_ASSIGN_OR_RETURN(const std::string group, IdMember(operation, "group_id"));
+    RUTILE_ASSIGN_OR_RETURN(const std::string id, StringMember(operation, "id"));
+    RUTILE_RETURN_IF_ERROR(CheckRuleDeletion(group, id));
+  }
+  return {};
+}
+
+Status CheckRuleBundles(std::string_view body) {
+  RUTILE_ASSIGN_OR_RETURN(const BodyJson bundles, ParseBody(body, BodyJson::value_t::array));
+  for (const BodyJson& bundle : bundles) {
+    // A bundle replaces all rules of its group.
+    const BodyJson& rules = MemberOf(bundle, "rules");
+    if (!IsList(rules) || !rules.empty()) return NoPlacementPolicies();
+    RUTILE_ASSIGN_OR_RETURN(const std::string group, IdMember(bundle, "group_id"));
+    RUTILE_RETURN_IF_ERROR(CheckRuleDeletion(group, "default"));
+  }
+  return {};
+}
+
+Result<std::optional<std::uint64_t>> ParseScheduleConfig(std::string_view body) {
+  constexpr char kItem[] = "merge-schedule-limit";
+  RUTILE_ASSIGN_OR_RETURN(const BodyJson config, ParseBody(body, BodyJson::value_t::object));
+  if (config.size() != 1 || !config.contains(kItem)) {
+    return Status(Code::kUnimplemented,
+                  "of PD's schedule settings, Rutile takes only merge-schedule-limit; see `rutile "
+                  "config` for its own");
+  }
+  const BodyJson& limit = MemberOf(config, kItem);
+  // TiDB restores null after a flashback that began on a version without this item.
+  if (limit.is_null()) return std::optional<std::uint64_t>();
+  constexpr std::uint64_t kMaxLimit = 4096;
+  if (!limit.is_number_unsigned() || limit.get<std::uint64_t>() > kMaxLimit) {
+    return MalformedBody("merge-schedule-limit must be 0 to " + std::to_string(kMaxLimit));
+  }
+  return std::optional(limit.get<std::uint64_t>());
+}
+
+Result<StoreId> ParseEvictLeaderScheduler(std::string_view body) {
+  RUTILE_ASSIGN_OR_RETURN(const BodyJson json, ParseBody(body, BodyJson::value_t::object));
+  RUTILE_ASSIGN_OR_RETURN(const std::string name, IdMember(json, "name"));
+  if (name != "evict-leader-scheduler") {
+    return Status(Code::kUnimplemented, "Rutile has no scheduler '" + name +
+                                            "'; only evict-leader-scheduler can be added");
+  }
+  if (!MemberOf(json, "ranges").empty()) {
+    return Status(Code::kUnimplemented, "leaders are evicted from whole stores; omit 'ranges'");
+  }
+  const BodyJson& store = MemberOf(json, "store_id");
+  if (!store.is_number_unsigned()) return MalformedBody("'store_id' must be a store's id");
+  return StoreId(store.get<std::uint64_t>());
+}
+
+Result<NewKeyspace> ParseNewKeyspace(std::string_view body) {
+  // Every node keeps all keyspaces in memory, and never removes one.
+  constexpr std::size_t kMaxBytes = std::size_t{16} << 10;
+  if (body.size() > kMaxBytes) {
+    return MalformedBody("a keyspace's name and config may take " + std::to_string(kMaxBytes) +
+                         " bytes");
+  }
+  RUTILE_ASSIGN_OR_RETURN(const BodyJson json, ParseBody(body, BodyJson::value_t::object));
+  NewKeyspace keyspace;
+  RUTILE_ASSIGN_OR_RETURN(keyspace.name, StringMember(json, "name"));
+  RUTILE_RETURN_IF_ERROR(placement::CheckKeyspaceName(keyspace.name));
+  const BodyJson& config = MemberOf(json, "config");
+  if (!config.is_null() && !config.is_object()) return MalformedBody("'config' must be an object");
+  for (auto item = config.begin(); item != config.end(); ++item) {
+    if (!item->is_string()) return MalformedBody("the values of 'config' must be strings");
+    keyspace.config[item.key()] = item->get<std::string>();
+  }
+  const BodyJson& gc = MemberOf(config, "gc_management_type");
+  if (!gc.is_null() && gc != "unified" && gc != "keyspace_level") {
+    return MalformedBody("gc_management_type must be unified or keyspace_level");
+  }
+  return keyspace;
+}
+
+}  // namespace rutile::rpc

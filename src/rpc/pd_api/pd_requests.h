@@ -1,0 +1,55 @@
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "base/ids.h"
+#include "base/status.h"
+#include "placement/cluster/scheduling_rules.h"
+
+// Parsers for the JSON bodies of PD's HTTP routes. They are pure functions that run in linear time
+// and do not throw. They return kInvalidArgument for a malformed body, and kUnimplemented for a
+// change that Rutile cannot make.
+namespace rutile::rpc {
+
+// Deletions are applied first.
+struct LabelRulePatch {
+  std::vector<std::string> deletes = {};
+  std::map<std::string, placement::SchedulingPause> sets = {};
+};
+
+// The only supported label is schedule=deny with a TTL, which counts from `now_ms`.
+Result<LabelRulePatch> ParseLabelRule(std::string_view body, std::uint64_t now_ms);
+Result<LabelRulePatch> ParseLabelRulePatch(std::string_view body, std::uint64_t now_ms);
+Result<std::vector<std::string>> ParseRuleIds(std::string_view body);
+
+Result<std::pair<std::string, placement::RuleGroup>> ParseRuleGroup(std::string_view body);
+
+// These succeed if the request only deletes placement rules. TiDB sends such requests whenever it
+// drops a table.
+Status CheckRuleDeletion(std::string_view group, std::string_view id);
+Status CheckRuleBatch(std::string_view body);
+Status CheckRuleBundles(std::string_view body);
+
+// Returns the new merge-schedule-limit, which is the only supported item. Nothing means the
+// default.
+Result<std::optional<std::uint64_t>> ParseScheduleConfig(std::string_view body);
+
+// Returns the store that is to lose its leaders.
+Result<StoreId> ParseEvictLeaderScheduler(std::string_view body);
+
+struct NewKeyspace {
+  std::string name = {};
+  std::map<std::string, std::string> config = {};
+};
+Result<NewKeyspace> ParseNewKeyspace(std::string_view body);
+
+// Parses a positive duration in Go's notation, such as "1m30s", into milliseconds. It rounds up.
+Result<std::uint64_t> ParseTtlMillis(std::string_view text);
+
+}  // namespace rutile::rpc

@@ -1,0 +1,93 @@
+#include "rpc/pd_api/pd_routes.h"
+
+#include <functional>
+#include <nlohmann/json.hpp>
+#include <string>
+
+#include "base/json.h"
+#include "rpc/pd_api/pd_json.h"
+#include "rpc/services/unsupported_calls.h"
+
+namespace rutile::rpc {
+namespace {
+
+// Answers every request that matches no route, on both ports.
+HttpResponse AnswerUnknownRoute(UnsupportedCalls* unsupported, const HttpRequest& request) {
+  const std::string route = request.method + " " + std::string(request.path());
+  const bool is_pd = request.path().starts_with("/pd/");
+  if (is_pd && unsupported != nullptr)
+    unsupported->Record(UnsupportedCalls::Protocol::kHttp, route);
+  // TiDB, TiUP and tidb-operator take a 404 from PD to mean that their change was made. They report
+  // a 400, and do not retry it.
+  return HttpMessage(is_pd && !request.is_read() ? 400 : 404,
+                     "Rutile does not serve " + route + " on this port");
+}
+
+nlohmann::json ReplicationConfig(const placement::Placement& placement) {
+  return {{"max-replicas", placement.View()->replicas},
+          {"location-labels", "zone"},
+          {"enable-placement-rules", "false"}};
+}
+
+void AddClusterRoutes(PdApi& api, node::Node& node) {
+  const auto constant = [&api](std::string_view pattern, const std::string& body) {
+    api.Get(
+        pattern, [body](const HttpRequest&) { return HttpResponse{.body = body}; },
+        RouteCost::kInstant);
+  };
+  const std::string version = "v" + std::string(node::kReportedVersion);
+  constant("ping", "");
+  constant("status", DumpJson(nlohmann::json{{"version", version}, {"kernel_type", "Classic"}}));
+  constant("version", DumpJson(nlohmann::json{{"version", version}}));
+  constant("config/cluster-version", DumpJson(nlohmann::json(node::kReportedVersion)));
+
+  const placement::Placement& placement = node.placement();
+  api.Get("cluster", [&placement](const HttpRequest&) {
+    const nlohmann::json cluster = {{"id", placement.cluster().value()},
+                                    {"max_peer_count", placement.View()->replicas}};
+    return HttpResponse{.body = DumpJson(cluster)};
+  });
+  api.Get("config/replicate", [&placement](const HttpRequest&) {
+    return HttpResponse{.body = DumpJson(ReplicationConfig(placement))};
+  });
+  api.Get("config", [&placement, &clock = node.cluster_clock()](const HttpRequest&) {
+    const auto rules = ReadSchedulingRules(placement.View()->values, clock.WallMillis());
+    const nlohmann::json config = {
+        {"cluster-version", node::kReportedVersion},
+        {"replication", ReplicationConfig(placement)},
+        {"schedule", ParseJson<nlohmann::json>(PdScheduleConfig(rules))}};
+    return HttpResponse{.body = DumpJson(config)};
+  });
+  // TiDB asks for these whenever it lists the cluster. Like PD without microservices, there are
+  // none.
+  api.Get(
+      "/pd/api/v2/ms/members/{}",
+      [](const HttpRequest&) { return HttpMessage(404, "Rutile has no microservices"); },
+      RouteCost::kInstant);
+  api.Reject("POST", "config", "Rutile does not take PD's settings; use `rutile config set`");
+  api.Reject("POST", "config/replicate",
+             "Rutile does not take PD's settings; use `rutile node replicas`");
+}
+
+}  // namespace
+
+HttpService NewPdService(node::Node& node, const PdApiOptions& options) {
+  HttpService service;
+  service.fallback = std::bind_front(AnswerUnknownRoute, options.unsupported);
+  if (Guard* guard = options.guard) {
+    // The read routes reveal what this gRPC method and its relatives reveal.
+    service.authenticate = [guard](const HttpRequest& request) {
+      return AuthorizeHttp(*guard, request, "/pdpb.PD/GetAllStores");
+    };
+  }
+  PdApi api(service.router, options);
+  AddClusterRoutes(api, node);
+  AddPdNodeRoutes(api, node);
+  AddPdRegionRoutes(api, node.placement());
+  AddPdRuleRoutes(api, node);
+  AddPdKeyspaceRoutes(api, node);
+  AddPdResolvedTsRoutes(api, node);
+  return service;
+}
+
+}  // namespace rutile::rpc

@@ -1,0 +1,180 @@
+// PD's routes for label rules, placement rules, affinity groups and the schedule configuration.
+//
+// Rutile has no placement rules or affinity groups. Adding one fails, and deleting one succeeds
+// because it is then absent, as in PD. The rest is kept in placement::SchedulingRules.
+
+#include <functional>
+#include <optional>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "placement/cluster/scheduling_rules.h"
+#include "rpc/pd_api/pd_json.h"
+#include "rpc/pd_api/pd_requests.h"
+#include "rpc/pd_api/pd_routes.h"
+
+namespace rutile::rpc {
+namespace {
+
+using placement::SchedulingRules;
+
+// The rules are one of etcd's values, so changing them needs the right to write those.
+constexpr char kRuleRights[] = "/etcdserverpb.KV/Put";
+
+// Reads the rules as of now, even on a follower.
+Result<SchedulingRules> CurrentRules(node::Node& node) {
+  RUTILE_ASSIGN_OR_RETURN(const auto state, AwaitCurrentState(node.placement()));
+  return ReadSchedulingRules(state->values, node.cluster_clock().WallMillis());
+}
+
+// Applies `edit` atomically. Each lost race means that another request has succeeded.
+Result<HttpResponse> UpdateRules(node::Node& node,
+                                 const std::function<void(SchedulingRules*)>& edit) {
+  constexpr int kMaxAttempts = 64;
+  for (int attempt = 0; attempt < kMaxAttempts; ++attempt) {
+    RUTILE_ASSIGN_OR_RETURN(const auto state, AwaitCurrentState(node.placement()));
+    const SchedulingRules before =
+        ReadSchedulingRules(state->values, node.cluster_clock().WallMillis());
+    SchedulingRules after = before;
+    edit(&after);
+    if (after == before) return HttpMessage(200, "There is nothing to change.");
+    placement::CompareAndPutValue put{.key = SchedulingRules::kKey,
+                                      .value = EncodeSchedulingRules(after)};
+    if (put.value->size() > SchedulingRules::kMaxEncodedBytes) {
+      return HttpMessage(400, "the scheduling rules would exceed " +
+                                  std::to_string(SchedulingRules::kMaxEncodedBytes) +
+                                  " bytes; delete some label rules first");
+    }
+    if (const auto stored = state->values.Find(put.key)) put.expected = stored->value;
+    RUTILE_ASSIGN_OR_RETURN(const std::string replaced, AwaitCommand(node.placement(), put));
+    if (replaced == "1") return HttpMessage(200, "The scheduling rules are updated.");
+  }
+  return HttpMessage(503, "other requests keep changing the scheduling rules; try again");
+}
+
+Result<HttpResponse> PatchLabelRules(node::Node& node, const Result<LabelRulePatch>& patch) {
+  RUTILE_RETURN_IF_ERROR(patch.status());
+  return UpdateRules(node, [&patch](SchedulingRules* rules) {
+    for (const std::string& id : patch.value().deletes) rules->pauses.erase(id);
+    for (const auto& [id, pause] : patch.value().sets) rules->pauses[id] = pause;
+  });
+}
+
+void AddLabelRuleRoutes(PdApi& api, node::Node& node) {
+  const Clock& clock = node.cluster_clock();
+  api.Get(
+      "config/region-label/rules",
+      [&node, &clock](const HttpRequest&) -> Result<HttpResponse> {
+        const std::uint64_t now_ms = clock.WallMillis();
+        RUTILE_ASSIGN_OR_RETURN(const SchedulingRules rules, CurrentRules(node));
+        return HttpResponse{.body = PdLabelRules(rules, now_ms)};
+      },
+      RouteCost::kBlocking);
+  api.Get(
+      "config/region-label/rules/ids",
+      [&node, &clock](const HttpRequest& request) -> Result<HttpResponse> {
+        RUTILE_ASSIGN_OR_RETURN(const std::vector<std::string> list, ParseRuleIds(request.body));
+        const std::set<std::string> ids(list.begin(), list.end());
+        const std::uint64_t now_ms = clock.WallMillis();
+        RUTILE_ASSIGN_OR_RETURN(SchedulingRules rules, CurrentRules(node));
+        std::erase_if(rules.pauses, [&ids](const auto& rule) { return !ids.contains(rule.first); });
+        return HttpResponse{.body = PdLabelRules(rules, now_ms)};
+      },
+      RouteCost::kBlocking);
+  api.ClientChange("POST", "config/region-label/rule", kRuleRights,
+                   [&node, &clock](const HttpRequest& request) {
+                     return PatchLabelRules(node, ParseLabelRule(request.body, clock.WallMillis()));
+                   });
+  api.ClientChange("PATCH", "config/region-label/rules", kRuleRights,
+                   [&node, &clock](const HttpRequest& request) {
+                     return PatchLabelRules(node,
+                                            ParseLabelRulePatch(request.body, clock.WallMillis()));
+                   });
+  api.ClientChange("DELETE", "config/region-label/rule/{...}", kRuleRights,
+                   [&node](const HttpRequest& request) -> Result<HttpResponse> {
+                     RUTILE_ASSIGN_OR_RETURN(std::string id, UnescapePath(request.captures[0]));
+                     return PatchLabelRules(node, LabelRulePatch{.deletes = {std::move(id)}});
+                   });
+}
+
+void AddRuleGroupRoutes(PdApi& api, node::Node& node) {
+  api.Get(
+      "config/rule_group/{}",
+      [&node](const HttpRequest& request) -> Result<HttpResponse> {
+        RUTILE_ASSIGN_OR_RETURN(const SchedulingRules rules, CurrentRules(node));
+        return HttpResponse{.body = PdRuleGroup(rules, request.captures[0])};
+      },
+      RouteCost::kBlocking);
+  api.ClientChange("POST", "config/rule_group", kRuleRights,
+                   [&node](const HttpRequest& request) -> Result<HttpResponse> {
+                     RUTILE_ASSIGN_OR_RETURN(const auto group, ParseRuleGroup(request.body));
+                     return UpdateRules(node, [&group](SchedulingRules* rules) {
+                       rules->groups[group.first] = group.second;
+                     });
+                   });
+  api.ClientChange(
+      "DELETE", "config/rule_group/{}", kRuleRights, [&node](const HttpRequest& request) {
+        return UpdateRules(
+            node, [&request](SchedulingRules* rules) { rules->groups.erase(request.captures[0]); });
+      });
+}
+
+// FLASHBACK CLUSTER reads the merge limit, sets it to zero, and restores it at the end.
+void AddScheduleConfigRoutes(PdApi& api, node::Node& node) {
+  api.Get(
+      "config/schedule",
+      [&node](const HttpRequest&) -> Result<HttpResponse> {
+        RUTILE_ASSIGN_OR_RETURN(const SchedulingRules rules, CurrentRules(node));
+        return HttpResponse{.body = PdScheduleConfig(rules)};
+      },
+      RouteCost::kBlocking);
+  api.ClientChange("POST", "config/schedule", kRuleRights,
+                   [&node](const HttpRequest& request) -> Result<HttpResponse> {
+                     if (request.Param("ttlSecond"))
+                       return HttpMessage(400, "ttlSecond is not supported");
+                     RUTILE_ASSIGN_OR_RETURN(const auto limit, ParseScheduleConfig(request.body));
+                     return UpdateRules(
+                         node, [&limit](SchedulingRules* rules) { rules->merge_limit = limit; });
+                   });
+}
+
+Result<HttpResponse> AnswerRuleDeletion(const Status& check) {
+  RUTILE_RETURN_IF_ERROR(check);
+  return HttpMessage(200, "There is nothing to change.");
+}
+
+void AddPlacementRuleRoutes(PdApi& api) {
+  for (const char* pattern : {"config/rules", "config/rules/group/{}", "config/placement-rule"}) {
+    api.Get(pattern, [](const HttpRequest&) { return HttpResponse{.body = "[]"}; });
+  }
+  api.Get("config/placement-rule/{}",
+          [](const HttpRequest&) { return HttpResponse{.body = "{}"}; });
+  api.ClientChange("POST", "config/placement-rule", kRuleRights, [](const HttpRequest& request) {
+    return AnswerRuleDeletion(CheckRuleBundles(request.body));
+  });
+  api.ClientChange("POST", "config/rules/batch", kRuleRights, [](const HttpRequest& request) {
+    return AnswerRuleDeletion(CheckRuleBatch(request.body));
+  });
+  api.ClientChange("DELETE", "config/rule/{}/{}", kRuleRights, [](const HttpRequest& request) {
+    return AnswerRuleDeletion(CheckRuleDeletion(request.captures[0], request.captures[1]));
+  });
+  api.Reject("POST", "config/rule", "Rutile places all regions alike: it has no placement rules");
+  api.ClientChange(
+      "POST", "/pd/api/v2/affinity-groups", kRuleRights, [](const HttpRequest& request) {
+        if (request.Param("delete")) return HttpMessage(200, "There is nothing to change.");
+        return HttpMessage(400, "Rutile places all regions alike: it has no affinity groups");
+      });
+}
+
+}  // namespace
+
+void AddPdRuleRoutes(PdApi& api, node::Node& node) {
+  AddLabelRuleRoutes(api, node);
+  AddRuleGroupRoutes(api, node);
+  AddScheduleConfigRoutes(api, node);
+  AddPlacementRuleRoutes(api);
+}
+
+}  // namespace rutile::rpc

@@ -1,0 +1,58 @@
+#include "rpc/server/h2_http_exchange.h"
+
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "rpc/http/server.h"
+
+namespace rutile::rpc {
+
+bool H2HttpExchange::NeedsHeader(std::string_view name) {
+  return name == "origin" || name == "accept-encoding" || name == "content-encoding";
+}
+
+H2HttpExchange::H2HttpExchange(ServerConnection& connection, H2Stream& stream, HttpRequest request)
+    : connection_(connection), stream_(stream), request_(std::move(request)) {
+  std::size_t bytes = request_.method.size() + request_.target.size();
+  for (const auto& [name, value] : request_.headers) bytes += name.size() + value.size();
+  if (bytes > connection_.shared().options.http->limits().max_header_bytes) Reject(413);
+}
+
+void H2HttpExchange::AppendBody(std::string_view bytes) {
+  if (is_rejected_) return;
+  ServerShared& shared = connection_.shared();
+  if (request_.body.size() + bytes.size() > shared.options.http->limits().max_body_bytes) {
+    return Reject(413);
+  }
+  if (!charge_.TryGrow(shared.put_off, bytes.size())) return Reject(503);
+  request_.body.append(bytes);
+}
+
+void H2HttpExchange::Finish() {
+  if (is_rejected_) return;
+  charge_.Reset();
+  const auto respond = [&connection = connection_, weak = stream_.weak_from_this(),
+                        is_head = request_.method == "HEAD"](HttpResponse response) {
+    // The connection exists for as long as one of its streams is open.
+    const std::shared_ptr<H2Stream> stream = weak.lock();
+    if (stream == nullptr || !stream->is_open()) return;
+    if (!connection.HasRoom()) return stream->RefuseAsHttp(503);
+    response.headers.emplace_back("content-type", response.content_type);
+    if (is_head) response.body.clear();
+    stream->AnswerAsHttp(response.status, response.headers, std::move(response.body));
+  };
+  connection_.shared().options.http->Handle(
+      std::move(request_), [post = connection_.loop().Poster(), respond](HttpResponse response) {
+        post([respond, response = std::move(response)]() mutable { respond(std::move(response)); });
+      });
+}
+
+void H2HttpExchange::Reject(int status) {
+  is_rejected_ = true;
+  std::string().swap(request_.body);
+  charge_.Reset();
+  stream_.RefuseAsHttp(status);
+}
+
+}  // namespace rutile::rpc

@@ -1,0 +1,38 @@
+#pragma once
+
+#include <string_view>
+
+#include "base/quota.h"
+#include "rpc/http/message.h"
+#include "rpc/server/server_connection.h"
+
+namespace rutile::rpc {
+
+// Carries a plain HTTP request from an HTTP/2 stream to the port's HttpServer, and the response
+// back. Over TLS, most HTTP clients choose HTTP/2.
+//
+// Not thread-safe: owned by the stream and used on the connection's loop.
+class H2HttpExchange {
+ public:
+  // Returns whether the HTTP routes read this header. Others need not be kept.
+  static bool NeedsHeader(std::string_view name);
+
+  // `request` has everything but its body. It is rejected at once if its header is too large.
+  H2HttpExchange(ServerConnection& connection, H2Stream& stream, HttpRequest request);
+
+  void AppendBody(std::string_view bytes);
+  // The request is complete.
+  void Finish();
+
+ private:
+  void Reject(int status);
+
+  ServerConnection& connection_;
+  H2Stream& stream_;
+  HttpRequest request_;
+  // A connection can have any number of streams, so their bodies share one quota.
+  QuotaCharge charge_;
+  bool is_rejected_ = false;
+};
+
+}  // namespace rutile::rpc

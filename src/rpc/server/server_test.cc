@@ -1,0 +1,287 @@
+// What a server makes of requests that are unusual, or too much: written by hand, as our own client
+// does not send them.
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+#include <zlib.h>
+
+#include <atomic>
+#include <map>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "proto/kvrpcpb.pb.h"
+#include "proto/tikvpb.pb.h"
+#include "rpc/server/connection_limit.h"
+#include "rpc/testing/raw_client.h"
+#include "rpc/testing/server_testing.h"
+#include "transport/h2/grpc_framing.h"
+
+namespace rutile::rpc {
+namespace {
+
+using kvrpcpb::RawGetRequest;
+using kvrpcpb::RawGetResponse;
+using ::testing::HasSubstr;
+
+Methods EchoKeys() {
+  Methods methods;
+  methods.Handle<RawGetRequest, RawGetResponse>(
+      kRawGet, [](const RawGetRequest& request, RawGetResponse* response, Done done) {
+        response->set_value(request.key());
+        done();
+      });
+  return methods;
+}
+
+TEST(Server, TakesHeadersThatGrpcAllows) {
+  const auto server = StartLocal(EchoKeys());
+  RawClient client(*server);
+  for (const Headers& headers :
+       {Headers{kGrpc}, Headers{{":authority", "#initially=[127.0.0.1:2379]"}, kGrpc},
+        Headers{{"content-type", "application/grpc+proto"}, {"user-agent", "ends with a space "}},
+        Headers{{"content-type", "application/grpc; charset=utf-8"}}}) {
+    auto answer = client.Get(headers, RequestOf("key"));
+    EXPECT_EQ(answer["grpc-status"], "0") << ::testing::PrintToString(answer);
+    EXPECT_THAT(answer["body"], HasSubstr("key"));
+  }
+}
+
+TEST(Server, RefusesWhatIsNotGrpcInTheWordsOfHttp) {
+  const auto server = StartLocal(EchoKeys());
+  RawClient client(*server);
+  for (const char* type :
+       {"application/json", "application/grpc-web", "application/grpc-web+proto"}) {
+    auto answer = client.Get({{"content-type", type}}, RequestOf("key"));
+    EXPECT_EQ(answer[":status"], "415") << type;
+  }
+  auto got = client.Ask({{":method", "GET"}, {":scheme", "http"}, {":path", "/"}, kGrpc}, "");
+  EXPECT_EQ(got[":status"], "405");
+}
+
+TEST(Server, TakesWhatIsCompressedAndSaysWhatElseItWouldTake) {
+  const auto server = StartLocal(EchoKeys());
+  RawClient client(*server);
+  // By zlib's own format, which gRPC calls deflate.
+  RawGetRequest request;
+  request.set_key(std::string(1000, 'k'));
+  const std::string plain = request.SerializeAsString();
+  std::string packed(compressBound(plain.size()), '\0');
+  uLongf size = packed.size();
+  ASSERT_EQ(compress(reinterpret_cast<Bytef*>(packed.data()), &size,
+                     reinterpret_cast<const Bytef*>(plain.data()), plain.size()),
+            Z_OK);
+  std::string framed;
+  AppendFramed(packed.substr(0, size), &framed);
+  framed[0] = 1;
+  auto answer = client.Get({kGrpc, {"grpc-encoding", "deflate"}}, framed);
+  EXPECT_EQ(answer["grpc-status"], "0") << ::testing::PrintToString(answer);
+  EXPECT_THAT(answer["body"], HasSubstr(request.key()));
+
+  answer = client.Get({kGrpc, {"grpc-encoding", "snappy"}}, framed);
+  EXPECT_EQ(answer["grpc-status"], "12");
+  EXPECT_EQ(answer["grpc-accept-encoding"], "identity,deflate,gzip");
+}
+
+TEST(Server, TellsTheHandlerHowLongItsClientWaits) {
+  Methods methods;
+  methods.Handle<RawGetRequest, RawGetResponse>(
+      kRawGet, [](const RawGetRequest& request, RawGetResponse* response, Done done) {
+        response->set_error(std::to_string(request.context().max_execution_duration_ms()) + " ms");
+        done();
+      });
+  const auto server = StartLocal(std::move(methods));
+  RawClient client(*server);
+  const auto limit = [&client](const std::string& timeout) {
+    return client.Get({kGrpc, {"grpc-timeout", timeout}}, RequestOf("key"))["body"].substr(7);
+  };
+  EXPECT_EQ(limit("100m"), "100 ms");
+  EXPECT_EQ(limit("1S"), "1000 ms");
+  EXPECT_EQ(limit("10M"), "600000 ms");
+  EXPECT_EQ(limit("11M"), "0 ms");  // Nothing takes so long.
+  EXPECT_EQ(limit("99999999H"), "0 ms");
+  EXPECT_EQ(limit("nonsense"), "0 ms");
+}
+
+const Headers kLargeGet = {
+    {":method", "POST"}, {":scheme", "http"}, {":path", "/test.Large/Get"}, kGrpc};
+
+// With a call more, whose answers have so many bytes. Counts how often it is carried out.
+Methods LargeAnswers(std::size_t bytes, std::atomic<int>* carried_out) {
+  Methods methods = EchoKeys();
+  methods.Handle<RawGetRequest, RawGetResponse>(
+      "/test.Large/Get",
+      [bytes, carried_out](const RawGetRequest&, RawGetResponse* response, Done done) {
+        ++*carried_out;
+        response->set_value(std::string(bytes, 'v'));
+        done();
+      });
+  return methods;
+}
+
+TEST(Server, PutsOffCallsOfWhoDoesNotTakeAnswers) {
+  std::atomic<int> carried_out{0};
+  ServerOptions options;
+  options.connection_unsent_bytes = 3u << 20;
+  const auto server = StartLocal(LargeAnswers(1u << 20, &carried_out), options);
+  constexpr int kCalls = 50;
+  RawClient slow(*server);
+  for (int i = 0; i < kCalls; ++i) slow.Begin(kLargeGet, RequestOf("key"));
+  slow.Ping();
+  EXPECT_GE(carried_out, 3);
+  EXPECT_LE(carried_out, 4);
+  EXPECT_EQ(RawClient(*server).Get({kGrpc}, RequestOf("key"))["grpc-status"], "0");
+  EXPECT_EQ(slow.TakeAll(kCalls), kCalls);
+  EXPECT_EQ(carried_out, kCalls);
+}
+
+TEST(Server, RefusesCallsWhenTooManyWaitForTheirClients) {
+  std::atomic<int> carried_out{0};
+  ServerOptions options;
+  options.connection_unsent_bytes = 1u << 20;
+  options.put_off_bytes = 100;
+  const auto server = StartLocal(LargeAnswers(2u << 20, &carried_out), options);
+  RawClient client(*server);
+  constexpr int kCalls = 10;
+  for (int i = 0; i < kCalls; ++i) client.Begin(kLargeGet, RequestOf(std::string(60, 'k')));
+  client.Ping();
+  EXPECT_EQ(carried_out, 1);
+  client.TakeAll(1);
+  while (carried_out < 2) client.Ping();  // The one that there was room for.
+  client.Ping();
+  EXPECT_EQ(carried_out, 2);
+}
+
+TEST(Server, CarriesOutWhatWasPutOffAsSoonAsThereIsRoom) {
+  std::atomic<int> carried_out{0};
+  ServerOptions options;
+  options.connection_unsent_bytes = 1u << 20;
+  const auto server = StartLocal(LargeAnswers(2u << 20, &carried_out), options);
+  RawClient client(*server);
+  const std::uint32_t first = client.Begin(kLargeGet, RequestOf("key"));
+  for (int i = 0; i < 3; ++i) client.Begin(kLargeGet, RequestOf("key"));
+  client.Ping();
+  EXPECT_EQ(carried_out, 1);
+  // The first answer is still on its way, and the next one fills the room again.
+  client.Take(first, 3u << 19);
+  client.Ping();
+  EXPECT_EQ(carried_out, 2);
+  server->Stop(Duration::zero());
+  EXPECT_EQ(carried_out, 2);
+}
+
+// What a handler has been told, and tells.
+struct Gate {
+  Inbox<std::shared_ptr<StreamSender>> opened = {};
+  std::atomic<int> room{1};  // For so many messages.
+  Inbox<std::uint64_t> taken = {};
+  std::atomic<int> drained{0};
+};
+
+// Takes as many messages as there is room for.
+class GatedHandler final : public TypedStreamHandler<tikvpb::BatchCommandsRequest>,
+                           public PartTaker {
+ public:
+  explicit GatedHandler(Gate* gate) : gate_(gate) {}
+  void OnTyped(const tikvpb::BatchCommandsRequest& request) override {
+    --gate_->room;
+    gate_->taken.Put(request.request_ids(0));
+  }
+  void OnDrained() override { ++gate_->drained; }
+  void OnClosed(const Status&) override {}
+
+  PartTaker* part_taker() override { return this; }
+  void OnPart(const Message&) override {}
+  void OnLargeField(std::string_view, std::size_t) override {}
+  void OnPartsEnd() override {}
+  bool Proceed() override { return gate_->room > 0; }
+
+ private:
+  Gate* const gate_;
+};
+
+TEST(Server, LetsInNoMoreThanIsTaken) {
+  constexpr char kGated[] = "/tikvpb.Tikv/BatchCommands";
+  Gate gate;
+  Methods methods;
+  methods.HandleStream<tikvpb::BatchCommandsRequest>(
+      kGated, [&gate](const std::string&, std::shared_ptr<StreamSender> sender) {
+        gate.opened.Put(std::move(sender));
+        return std::make_unique<GatedHandler>(&gate);
+      });
+  const auto server = StartLocal(std::move(methods));
+  constexpr std::uint64_t kMessages = 4000;
+  std::string messages;
+  for (std::uint64_t id = 0; id < kMessages; ++id) {
+    tikvpb::BatchCommandsRequest request;
+    request.add_request_ids(id);
+    request.add_requests()->mutable_rawput()->set_value(std::string(1000, 'v'));
+    ASSERT_TRUE(AppendFramed(request, &messages).ok());
+  }
+  ASSERT_LT(messages.size(), 4u << 20);  // What a stream may send at first.
+  RawClient client(*server);
+  client.Ping();  // The server's settings have come.
+  client.Begin({{":method", "POST"}, {":scheme", "http"}, {":path", kGated}, kGrpc}, messages,
+               /*is_all=*/false);
+  client.Ping();
+  const std::shared_ptr<StreamSender> sender = gate.opened.Take();
+  EXPECT_EQ(gate.taken.Take(), 0u);
+  for (std::uint64_t id = 1; id <= 10; ++id) {
+    gate.room = 1;
+    sender->ReadOn();
+    EXPECT_EQ(gate.taken.Take(), id);
+  }
+  client.Ping();
+  EXPECT_EQ(client.let_in(), 0u);
+  gate.room = 1 << 20;
+  sender->ReadOn();
+  for (std::uint64_t id = 11; id < kMessages; ++id) ASSERT_EQ(gate.taken.Take(), id);
+  client.Ping();
+  EXPECT_GE(client.let_in(), 2u << 20);
+  EXPECT_EQ(gate.drained, 0);  // Nothing was sent.
+}
+
+TEST(Server, RefusesConnectionsAloudAndKeepsRoomForNodes) {
+  Methods methods = EchoKeys();
+  methods.Handle<RawGetRequest, RawGetResponse>(
+      "/rutile.Node/Status", [](const RawGetRequest&, RawGetResponse*, Done done) { done(); });
+  ServerMetrics metrics;
+  Inbox<std::string> log;
+  ServerOptions options;
+  options.max_connections = 8;
+  options.metrics = &metrics;
+  options.log = [&log](std::string_view line) { log.Put(std::string(line)); };
+  const auto server = StartLocal(std::move(methods), options);
+  std::vector<std::unique_ptr<RawClient>> clients;
+  for (int i = 0; i < 7; ++i) {
+    clients.push_back(std::make_unique<RawClient>(*server));
+    EXPECT_EQ(clients.back()->Get({kGrpc}, RequestOf("key"))["grpc-status"], "0");
+  }
+  {
+    RawClient late(*server);
+    auto answer = late.Get({kGrpc}, RequestOf("key"));
+    EXPECT_EQ(answer["grpc-status"], "14") << ::testing::PrintToString(answer);
+    EXPECT_THAT(answer["grpc-message"], HasSubstr("ulimit -n"));
+    EXPECT_THAT(log.Take(), HasSubstr("connections are refused"));
+  }
+  const Headers node = {
+      {":method", "POST"}, {":scheme", "http"}, {":path", "/rutile.Node/Status"}, kGrpc};
+  // The one before may not have left yet.
+  auto answer = std::map<std::string, std::string>();
+  std::unique_ptr<RawClient> other;
+  while (answer["grpc-status"] != "0") {
+    other = std::make_unique<RawClient>(*server);
+    answer = other->Ask(node, RequestOf(""));
+  }
+  EXPECT_EQ(RawClient(*server).Ask(node, RequestOf("")).count("closed"), 1u);
+  EXPECT_THAT(metrics.Render(), HasSubstr("rutile_server_connections 8"));
+  // Whoever goes makes room.
+  clients.clear();
+  answer.clear();
+  while (answer["grpc-status"] != "0") answer = RawClient(*server).Get({kGrpc}, RequestOf("key"));
+}
+
+}  // namespace
+}  // namespace rutile::rpc

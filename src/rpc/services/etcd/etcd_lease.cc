@@ -1,0 +1,197 @@
+#include "rpc/services/etcd/etcd_lease.h"
+
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "base/mutex.h"
+#include "proto/etcd.pb.h"
+#include "rpc/services/etcd/etcd_convert.h"
+
+namespace rutile::rpc {
+namespace {
+
+namespace etcd = etcdserverpb;
+
+using placement::Placement;
+using placement::ValueOutcome;
+using View = std::shared_ptr<const placement::State>;
+
+constexpr std::int64_t kMaxSeconds = 9'000'000'000;
+// Renewals under way on one stream. Clients send one for each lease every third of its time.
+constexpr std::size_t kMaxRenewals = 10'000;
+
+void Grant(Placement& placement, const etcd::LeaseGrantRequest& request,
+           etcd::LeaseGrantResponse* response, Done done) {
+  if (request.ttl() > kMaxSeconds) {
+    return done(Status(Code::kOutOfRange, "etcdserver: too large lease TTL"));
+  }
+  placement.Execute(
+      placement::ValueCommand(
+          placement::GrantLease{.id = request.id(), .ttl_seconds = request.ttl()}),
+      [&placement, response, done = std::move(done)](const Result<std::string>& result) mutable {
+        const Result<ValueOutcome> outcome = ToOutcome(result);
+        if (!outcome.ok()) return done(outcome.status());
+        FillHeader(placement, outcome.value().revision, response->mutable_header());
+        response->set_id(outcome.value().lease.id);
+        response->set_ttl(outcome.value().lease.ttl_seconds);
+        done();
+      });
+}
+
+void Revoke(Placement& placement, const etcd::LeaseRevokeRequest& request,
+            etcd::LeaseRevokeResponse* response, Done done) {
+  placement.Execute(
+      placement::ValueCommand(placement::EndLeases{.leases = {{.id = request.id()}}}),
+      [&placement, response, done = std::move(done)](const Result<std::string>& result) mutable {
+        const Result<ValueOutcome> outcome = ToOutcome(result);
+        if (!outcome.ok()) return done(outcome.status());
+        FillHeader(placement, outcome.value().revision, response->mutable_header());
+        done();
+      });
+}
+
+// The lease is there; its time is the leader's knowledge.
+void FillTime(Placement& placement, const View& view, const etcd::LeaseTimeToLiveRequest& request,
+              etcd::LeaseTimeToLiveResponse* response, Done done) {
+  response->set_grantedttl(view->values.FindLease(request.id())->ttl_seconds);
+  if (request.keys()) {
+    view->values.VisitKeysOf(request.id(), [&](const std::string& key) {
+      response->add_keys(key);
+      return true;
+    });
+  }
+  placement.GetLeaseTime(request.id(),
+                         [response, done = std::move(done)](Result<std::int64_t> seconds) mutable {
+                           if (!seconds.ok()) return done(ToEtcdStatus(seconds.status()));
+                           response->set_ttl(seconds.value());
+                           done();
+                         });
+}
+
+void TimeToLive(Placement& placement, const etcd::LeaseTimeToLiveRequest& request,
+                etcd::LeaseTimeToLiveResponse* response, Done done) {
+  placement.CurrentView(
+      [&placement, &request, response, done = std::move(done)](Result<View> view) mutable {
+        if (!view.ok()) return done(ToEtcdStatus(view.status()));
+        const placement::Values& values = view.value()->values;
+        FillHeader(placement, values.revision(), response->mutable_header());
+        response->set_id(request.id());
+        if (values.FindLease(request.id()) != nullptr) {
+          return FillTime(placement, view.value(), request, response, std::move(done));
+        }
+        response->set_ttl(-1);
+        done();
+      });
+}
+
+void List(Placement& placement, etcd::LeaseLeasesResponse* response, Done done) {
+  placement.CurrentView([&placement, response, done = std::move(done)](Result<View> view) mutable {
+    if (!view.ok()) return done(ToEtcdStatus(view.status()));
+    const placement::Values& values = view.value()->values;
+    FillHeader(placement, values.revision(), response->mutable_header());
+    values.VisitLeases([&](const std::shared_ptr<const placement::Lease>& lease) {
+      response->add_leases()->set_id(lease->id);
+      return true;
+    });
+    done();
+  });
+}
+
+// The renewals of one stream. Shared with those under way, which may outlive it.
+class Renewals : public std::enable_shared_from_this<Renewals> {
+ public:
+  Renewals(Placement& placement, std::shared_ptr<StreamSender> sender)
+      : placement_(placement), sender_(std::move(sender)) {}
+
+  void Renew(std::int64_t id) {
+    bool full = false;
+    {
+      MutexLock lock(mutex_);
+      full = waiting_ == kMaxRenewals;
+      if (!full) ++waiting_;
+    }
+    if (full) {
+      return sender_->Finish(Status(Code::kResourceExhausted, "etcdserver: too many requests"));
+    }
+    // From before: the lease may have ended by the time that the answer is made.
+    etcd::LeaseKeepAliveResponse response;
+    FillHeader(placement_, placement_.View()->values.revision(), response.mutable_header());
+    response.set_id(id);
+    placement_.RenewLease(
+        id, [self = shared_from_this(), response](const Result<std::int64_t>& seconds) mutable {
+          if (!seconds.ok()) return self->sender_->Finish(ToEtcdStatus(seconds.status()));
+          response.set_ttl(seconds.value());
+          self->sender_->Send(response);
+          self->OnAnswered();
+        });
+  }
+  void OnHalfClosed() {
+    {
+      MutexLock lock(mutex_);
+      half_closed_ = true;
+      if (waiting_ > 0) return;
+    }
+    sender_->Finish(Status());
+  }
+
+ private:
+  void OnAnswered() {
+    {
+      MutexLock lock(mutex_);
+      --waiting_;
+      if (waiting_ > 0 || !half_closed_) return;
+    }
+    sender_->Finish(Status());
+  }
+
+  Placement& placement_;
+  const std::shared_ptr<StreamSender> sender_;
+  Mutex mutex_;
+  std::size_t waiting_ GUARDED_BY(mutex_) = 0;
+  bool half_closed_ GUARDED_BY(mutex_) = false;
+};
+
+class KeepAliveStream final : public TypedStreamHandler<etcd::LeaseKeepAliveRequest> {
+ public:
+  KeepAliveStream(Placement& placement, std::shared_ptr<StreamSender> sender)
+      : renewals_(std::make_shared<Renewals>(placement, std::move(sender))) {}
+
+  void OnTyped(const etcd::LeaseKeepAliveRequest& request) override {
+    renewals_->Renew(request.id());
+  }
+  void OnHalfClosed() override { renewals_->OnHalfClosed(); }
+  void OnClosed(const Status& /*status*/) override {}
+
+ private:
+  const std::shared_ptr<Renewals> renewals_;
+};
+
+}  // namespace
+
+void RegisterEtcdLeases(Placement& placement, Methods* methods) {
+  const std::string service = "/etcdserverpb.Lease/";
+  methods->Handle<etcd::LeaseGrantRequest, etcd::LeaseGrantResponse>(
+      service + "LeaseGrant", [&placement](const auto& request, auto* response, Done done) {
+        Grant(placement, request, response, std::move(done));
+      });
+  methods->Handle<etcd::LeaseRevokeRequest, etcd::LeaseRevokeResponse>(
+      service + "LeaseRevoke", [&placement](const auto& request, auto* response, Done done) {
+        Revoke(placement, request, response, std::move(done));
+      });
+  methods->Handle<etcd::LeaseTimeToLiveRequest, etcd::LeaseTimeToLiveResponse>(
+      service + "LeaseTimeToLive", [&placement](const auto& request, auto* response, Done done) {
+        TimeToLive(placement, request, response, std::move(done));
+      });
+  methods->Handle<etcd::LeaseLeasesRequest, etcd::LeaseLeasesResponse>(
+      service + "LeaseLeases", [&placement](const auto&, auto* response, Done done) {
+        List(placement, response, std::move(done));
+      });
+  methods->HandleStream<etcd::LeaseKeepAliveRequest>(
+      service + "LeaseKeepAlive",
+      [&placement](const std::string&, std::shared_ptr<StreamSender> sender) {
+        return std::make_unique<KeepAliveStream>(placement, std::move(sender));
+      });
+}
+
+}  // namespace rutile::rpc

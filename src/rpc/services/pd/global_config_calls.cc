@@ -1,0 +1,125 @@
+#include "rpc/services/pd/global_config_calls.h"
+
+#include <cstddef>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "placement/etcd/apply.h"
+#include "proto/pdpb.pb.h"
+#include "rpc/services/etcd/etcd_convert.h"
+#include "rpc/services/pd/placement_call.h"
+
+namespace rutile::rpc {
+namespace {
+
+constexpr int kMaxGlobalConfigNames = 128;
+constexpr std::size_t kMaxGlobalConfigPathBytes = 4096;
+constexpr std::size_t kMaxGlobalConfigResponseBytes = std::size_t{4} << 20;
+
+std::string GlobalConfigPath(const std::string& requested) {
+  return requested.empty() ? "/global/config/" : requested;
+}
+
+// Joins the two with exactly one slash.
+std::string GlobalConfigKey(const std::string& requested_path, std::string_view name) {
+  std::string key = GlobalConfigPath(requested_path);
+  while (key.ends_with('/')) key.pop_back();
+  while (name.starts_with('/')) name.remove_prefix(1);
+  return key.append("/").append(name);
+}
+
+Status CheckGlobalConfigRequest(const std::string& path, int items) {
+  if (path.size() <= kMaxGlobalConfigPathBytes && items <= kMaxGlobalConfigNames) return {};
+  return Status(Code::kInvalidArgument, "a global config request may have a path of " +
+                                            std::to_string(kMaxGlobalConfigPathBytes) +
+                                            " bytes and " + std::to_string(kMaxGlobalConfigNames) +
+                                            " items; send fewer at once");
+}
+
+// Goes through an etcd transaction, so that the limits of those apply.
+Result<placement::ValueTxn> GlobalConfigTxn(const pdpb::StoreGlobalConfigRequest& request) {
+  RUTILE_RETURN_IF_ERROR(CheckGlobalConfigRequest(request.config_path(), request.changes_size()));
+  etcdserverpb::TxnRequest txn;
+  for (const pdpb::GlobalConfigItem& item : request.changes()) {
+    const std::string key = GlobalConfigKey(request.config_path(), item.name());
+    if (item.kind() == pdpb::DELETE) {
+      txn.add_success()->mutable_request_delete_range()->set_key(key);
+    } else if (item.kind() == pdpb::PUT) {
+      etcdserverpb::PutRequest& put = *txn.add_success()->mutable_request_put();
+      put.set_key(key);
+      put.set_value(item.value().empty() ? item.payload() : item.value());
+    } else {
+      return Status(Code::kInvalidArgument, "a global config change must be PUT or DELETE");
+    }
+  }
+  return ToTxn(txn);
+}
+
+// Adds the values of `keys` to the response. They get `name`, or their keys if that is null.
+// `bytes` is the size of the items so far.
+Status AddGlobalConfigItems(const placement::State& state, placement::ValueKeys keys,
+                            const std::string* name, std::size_t* bytes,
+                            pdpb::LoadGlobalConfigResponse* response) {
+  RUTILE_ASSIGN_OR_RETURN(
+      const placement::ValueOutcome outcome,
+      placement::ReadTxn(state.values, Alone(placement::ReadValues{.keys = std::move(keys)})));
+  RUTILE_RETURN_IF_ERROR(ToStatus(outcome.error));
+  response->set_revision(outcome.revision);
+  for (const placement::ValuePtr& pair : outcome.result.results.front().pairs) {
+    *bytes += pair->key.size() + pair->value.size();
+    if (*bytes > kMaxGlobalConfigResponseBytes) {
+      return Status(Code::kOutOfRange,
+                    "the global config items exceed 4 MiB; ask for fewer names or a longer path");
+    }
+    pdpb::GlobalConfigItem& item = *response->add_items();
+    item.set_name(name == nullptr ? pair->key : *name);
+    item.set_payload(pair->value);
+  }
+  return {};
+}
+
+Status LoadGlobalConfig(const pdpb::LoadGlobalConfigRequest& request, const placement::State& state,
+                        pdpb::LoadGlobalConfigResponse* response) {
+  const std::string& path = request.config_path();
+  RUTILE_RETURN_IF_ERROR(CheckGlobalConfigRequest(path, request.names_size()));
+  std::size_t bytes = 0;
+  if (request.names().empty()) {
+    return AddGlobalConfigItems(state, placement::ValueKeys::WithPrefix(GlobalConfigPath(path)),
+                                nullptr, &bytes, response);
+  }
+  for (const std::string& name : request.names()) {
+    const int before = response->items_size();
+    RUTILE_RETURN_IF_ERROR(
+        AddGlobalConfigItems(state, {.key = GlobalConfigKey(path, name)}, &name, &bytes, response));
+    if (response->items_size() > before) continue;
+    pdpb::GlobalConfigItem& missing = *response->add_items();
+    missing.set_name(name);
+    missing.mutable_error()->set_type(pdpb::GLOBAL_CONFIG_NOT_FOUND);
+    missing.mutable_error()->set_message("key not found");
+  }
+  return {};
+}
+
+}  // namespace
+
+void RegisterGlobalConfigCalls(placement::Placement& placement, Methods* methods) {
+  methods->Handle<pdpb::LoadGlobalConfigRequest, pdpb::LoadGlobalConfigResponse>(
+      "/pdpb.PD/LoadGlobalConfig",
+      FromView<pdpb::LoadGlobalConfigRequest, pdpb::LoadGlobalConfigResponse>(placement,
+                                                                              LoadGlobalConfig));
+  // PD's client ignores the response's error field, so a failure must fail the call.
+  methods->Handle<pdpb::StoreGlobalConfigRequest, pdpb::StoreGlobalConfigResponse>(
+      "/pdpb.PD/StoreGlobalConfig",
+      [&placement](const auto& request, auto* /*response*/, Done done) {
+        Result<placement::ValueTxn> txn = GlobalConfigTxn(request);
+        if (!txn.ok()) return done(txn.status());
+        placement.Execute(placement::ValueCommand(std::move(txn).value()),
+                          [done = std::move(done)](const Result<std::string>& result) mutable {
+                            done(ToOutcome(result).status());
+                          });
+      });
+}
+
+}  // namespace rutile::rpc

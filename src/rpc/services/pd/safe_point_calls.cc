@@ -1,0 +1,545 @@
+#include "rpc/services/pd/safe_point_calls.h"
+
+#include <algorithm>
+#include <limits>
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "proto/pdpb.pb.h"
+#include "rpc/services/pd/keyspace_gc_update.h"
+#include "rpc/services/pd/placement_call.h"
+#include "rpc/services/txn/txn_safe_point.h"
+
+namespace rutile::rpc {
+namespace {
+
+using placement::KeyspaceGc;
+using placement::LowestSafePoint;
+using placement::Placement;
+using placement::ServiceSafePoint;
+using placement::State;
+using View = std::shared_ptr<const State>;
+
+constexpr std::uint32_t kNoKeyspace = 0xFFFF'FFFF;
+// Where the external timestamp is, as decimal text among the values.
+constexpr char kExternalTimestampKey[] = "/rutile/external_timestamp";
+
+std::uint64_t NumberAt(const State& state, const std::string& key) {
+  const auto found = state.values.find(key);
+  return found == state.values.end() ? 0 : NumberOf(found->second);
+}
+
+// A need lasts at least as long as was asked for, though only seconds are stored.
+std::uint64_t ExpiryAfter(std::int64_t ttl_seconds, std::uint64_t now_ms) {
+  if (ttl_seconds <= 0) return 0;
+  if (ttl_seconds == std::numeric_limits<std::int64_t>::max()) return ServiceSafePoint::kNever;
+  return (now_ms + 999) / 1000 + static_cast<std::uint64_t>(ttl_seconds);
+}
+
+// In whole seconds, and no more than there are.
+std::int64_t TimeLeft(const ServiceSafePoint& point, std::uint64_t now_ms) {
+  if (point.expires_at == ServiceSafePoint::kNever) return std::numeric_limits<std::int64_t>::max();
+  const std::uint64_t now_seconds = (now_ms + 999) / 1000;
+  return static_cast<std::int64_t>(point.expires_at - std::min(point.expires_at, now_seconds));
+}
+
+// What PD refuses it tells in the header, in words that programs may look for. What it could not do
+// now is an error of the call.
+template <class Response>
+void RefuseInHeader(const Status& why, Response* response, Done& done) {
+  if (why.code() == Code::kUnavailable || why.code() == Code::kInternal) return done(why);
+  SetHeaderError(pdpb::UNKNOWN, std::string(why.message()), response);
+  done();
+}
+
+void FillLowest(const std::string& service, const ServiceSafePoint& point, std::uint64_t now_ms,
+                pdpb::UpdateServiceGCSafePointResponse* response) {
+  response->set_service_id(service);
+  response->set_ttl(TimeLeft(point, now_ms));
+  response->set_min_safe_point(point.safe_point);
+}
+
+// The collector's own: it asks how far it may go, and clients are told that it will. Where it wants
+// to go back it hears how far it is.
+void UpdateWorkerSafePoint(Placement& placement, std::uint64_t now_ms,
+                           const pdpb::UpdateServiceGCSafePointRequest& request,
+                           pdpb::UpdateServiceGCSafePointResponse* response, Done done) {
+  if (request.ttl() != std::numeric_limits<std::int64_t>::max()) {
+    return done(
+        Status(Code::kInvalidArgument, "TTL of gc_worker's service safe point must be infinity"));
+  }
+  AdvanceTxnSafePoint(
+      placement, request.safe_point(), now_ms / 1000,
+      [now_ms, response, done = std::move(done)](const Result<TxnSafePointMove>& move) mutable {
+        if (!move.ok()) return done(move.status());
+        const std::optional<Blocker>& blocker = move.value().blocker;
+        FillLowest(blocker ? blocker->name : std::string(placement::kGcWorker),
+                   {.safe_point = move.value().after,
+                    .expires_at = blocker ? blocker->point.expires_at : ServiceSafePoint::kNever},
+                   now_ms, response);
+        done();
+      });
+}
+
+void UpdateServiceSafePoint(Placement& placement, std::uint64_t now_ms,
+                            const pdpb::UpdateServiceGCSafePointRequest& request,
+                            pdpb::UpdateServiceGCSafePointResponse* response, Done done) {
+  if (request.service_id().empty()) {
+    return done(Status(Code::kInvalidArgument, "a service safe point needs a service id"));
+  }
+  if (request.service_id() == placement::kGcWorker) {
+    return UpdateWorkerSafePoint(placement, now_ms, request, response, std::move(done));
+  }
+  placement.Execute(
+      placement::SetServiceSafePoint{.service = request.service_id(),
+                                     .point = {.safe_point = request.safe_point(),
+                                               .expires_at = ExpiryAfter(request.ttl(), now_ms)},
+                                     .now_seconds = now_ms / 1000},
+      [now_ms, response, done = std::move(done)](Result<std::string> result) mutable {
+        if (!result.ok()) return done(result.status());
+        const Result<LowestSafePoint> lowest = placement::DecodeLowestSafePoint(result.value());
+        if (!lowest.ok()) return done(lowest.status());
+        FillLowest(lowest.value().service, lowest.value().point, now_ms, response);
+        done();
+      });
+}
+
+void FillBarrier(const std::string& id, const ServiceSafePoint& point, std::uint64_t now_ms,
+                 pdpb::GCBarrierInfo* out) {
+  out->set_barrier_id(id);
+  out->set_barrier_ts(point.safe_point);
+  out->set_ttl_seconds(TimeLeft(point, now_ms));
+}
+
+// All keyspaces without keyspace-level GC share this state.
+void FillGcState(const State& state, bool with_barriers, std::uint64_t now_ms, pdpb::GCState* out) {
+  out->mutable_keyspace_scope()->set_keyspace_id(kNoKeyspace);
+  out->set_txn_safe_point(TxnSafePoint(state));
+  out->set_gc_safe_point(state.gc_safe_point);
+  if (!with_barriers) return;
+  for (const auto& [service, point] : state.service_safe_points) {
+    if (point.expires_at <= now_ms / 1000 || service == placement::kGcWorker) continue;
+    FillBarrier(service, point, now_ms, out->add_gc_barriers());
+  }
+}
+
+void FillKeyspaceGc(std::uint32_t keyspace, const KeyspaceGc& gc, bool with_barriers,
+                    std::uint64_t now_ms, pdpb::GCState* out) {
+  out->mutable_keyspace_scope()->set_keyspace_id(keyspace);
+  out->set_is_keyspace_level_gc(true);
+  out->set_txn_safe_point(gc.txn_safe_point);
+  out->set_gc_safe_point(gc.gc_safe_point);
+  if (!with_barriers) return;
+  for (const auto& [id, point] : gc.barriers) {
+    if (point.expires_at > now_ms / 1000) FillBarrier(id, point, now_ms, out->add_gc_barriers());
+  }
+}
+
+bool HasOwnGcState(const State& state, const pdpb::KeyspaceScope& scope) {
+  if (scope.keyspace_case() != pdpb::KeyspaceScope::kKeyspaceId) return false;
+  const placement::Keyspace* keyspace =
+      placement::FindKeyspace(state.keyspaces, scope.keyspace_id());
+  return keyspace != nullptr && placement::HasKeyspaceLevelGc(*keyspace);
+}
+
+// Whoever looks or has needs may name any keyspace that exists. A collector may not: it would take
+// versions from the others as well.
+enum class Scope { kAny, kCollector };
+
+Status CheckKeyspace(const State& state, const pdpb::KeyspaceScope& scope, Scope kind) {
+  constexpr std::uint32_t kIdBits = 0x00FF'FFFF;
+  const bool is_named = scope.keyspace_case() == pdpb::KeyspaceScope::kKeyspaceId;
+  const std::uint32_t id = is_named ? scope.keyspace_id() : kNoKeyspace;
+  if ((id & ~kIdBits) != 0) return {};
+  const placement::Keyspace* keyspace = placement::FindKeyspace(state.keyspaces, id);
+  if (keyspace == nullptr) {
+    return Status(Code::kNotFound, "[PD:keyspace:ErrKeyspaceNotFound]keyspace " +
+                                       std::to_string(id) + " does not exist");
+  }
+  if (kind == Scope::kAny) return {};
+  return Status(Code::kInvalidArgument,
+                "[PD:gc:ErrGCOnInvalidKeyspace]trying to manage GC in keyspace " + keyspace->name +
+                    " (id: " + std::to_string(id) + ") where keyspace level GC is not enabled");
+}
+
+// Answers a request for a keyspace with keyspace-level GC. It may run more than once.
+template <class Request, class Response>
+using KeyspaceHandler = Status (*)(const Request&, const State&, std::uint64_t now_ms, KeyspaceGc&,
+                                   Response*);
+
+// Registers a call that names a keyspace. `in_keyspace` handles keyspaces with their own GC state,
+// and `answer` all others that exist.
+template <class Request, class Response>
+void HandleScoped(Placement& placement, const Clock& clock, Methods* methods, std::string name,
+                  Scope kind, KeyspaceHandler<Request, Response> in_keyspace,
+                  std::function<void(const Request&, const State&, Response*, Done)> answer) {
+  HandlePlacementCall<Request, Response>(
+      methods, placement.cluster(), std::move(name),
+      [&placement, &clock, kind, in_keyspace, answer = std::move(answer)](
+          const Request& request, Response* response, Done done) {
+        placement.CurrentView([&placement, &clock, &request, response, kind, in_keyspace, answer,
+                               done = std::move(done)](Result<View> view) mutable {
+          if (!view.ok()) return done(view.status());
+          if (HasOwnGcState(*view.value(), request.keyspace_scope())) {
+            return UpdateKeyspaceGc(
+                placement, request.keyspace_scope().keyspace_id(),
+                [&clock, &request, response, in_keyspace](const State& state, KeyspaceGc& gc) {
+                  return in_keyspace(request, state, clock.WallMillis(), gc, response);
+                },
+                [response, done = std::move(done)](const Status& status) mutable {
+                  if (status.ok()) return done();
+                  RefuseInHeader(status, response, done);
+                });
+          }
+          const Status scope = CheckKeyspace(*view.value(), request.keyspace_scope(), kind);
+          if (!scope.ok()) return RefuseInHeader(scope, response, done);
+          answer(request, *view.value(), response, std::move(done));
+        });
+      });
+}
+
+// One attempt to raise the external timestamp from what `state` has.
+void RaiseExternalTimestamp(Placement& placement, std::uint64_t wanted, const State& state,
+                            Done done) {
+  const auto found = state.values.find(kExternalTimestampKey);
+  const bool known = found != state.values.end();
+  if (known && NumberOf(found->second) > wanted) {
+    return done(Status(Code::kInvalidArgument, "the external timestamp is at " + found->second +
+                                                   " and cannot go back to " +
+                                                   std::to_string(wanted)));
+  }
+  placement.Execute(
+      placement::CompareAndPutValue{.key = kExternalTimestampKey,
+                                    .expected = known ? std::optional(found->second) : std::nullopt,
+                                    .value = std::to_string(wanted)},
+      [done = std::move(done)](const Result<std::string>& result) mutable {
+        if (!result.ok()) return done(result.status());
+        if (result.value() == "1") return done();
+        done(Status(Code::kFailedPrecondition,
+                    "the external timestamp was set by somebody else at the same time; try again"));
+      });
+}
+
+void SetExternalTimestamp(Placement& placement, std::uint64_t wanted, Done done) {
+  placement.GetTimestamps(1, [&placement, wanted,
+                              done = std::move(done)](Result<placement::Timestamp> now) mutable {
+    if (!now.ok()) return done(now.status());
+    if (wanted == 0 || wanted > now.value().Compose()) {
+      return done(Status(Code::kInvalidArgument, "the external timestamp " +
+                                                     std::to_string(wanted) +
+                                                     " is not one of the past; now is " +
+                                                     std::to_string(now.value().Compose())));
+    }
+    placement.CurrentView([&placement, wanted, done = std::move(done)](Result<View> view) mutable {
+      if (!view.ok()) return done(view.status());
+      RaiseExternalTimestamp(placement, wanted, *view.value(), std::move(done));
+    });
+  });
+}
+
+Status CheckBarrierId(const std::string& id) {
+  if (id == placement::kGcWorker) {
+    return Status(Code::kInvalidArgument,
+                  "[PD:gc:ErrReservedGCBarrierID]trying to set a GC barrier with a barrier ID that "
+                  "is reserved: " +
+                      id);
+  }
+  if (!id.empty()) return {};
+  return Status(Code::kInvalidArgument,
+                "[PD:common:ErrInvalidArgument]a GC barrier needs a barrier ID");
+}
+
+Status BarrierTooLate(std::uint64_t wanted, std::uint64_t safe_point) {
+  return Status(Code::kInvalidArgument,
+                "[PD:gc:ErrGCBarrierTSBehindTxnSafePoint]trying to set a GC barrier on ts " +
+                    std::to_string(wanted) + " which is already behind the txn safe point " +
+                    std::to_string(safe_point));
+}
+
+Status CheckBarrier(const pdpb::SetGCBarrierRequest& request, std::uint64_t txn_safe_point) {
+  Status refusal = CheckBarrierId(request.barrier_id());
+  if (request.ttl_seconds() <= 0) {
+    refusal = Status(Code::kInvalidArgument,
+                     "[PD:common:ErrInvalidArgument]a GC barrier needs a time to live, not " +
+                         std::to_string(request.ttl_seconds()) + " seconds");
+  } else if (refusal.ok() && request.barrier_ts() < txn_safe_point) {
+    refusal = BarrierTooLate(request.barrier_ts(), txn_safe_point);
+  }
+  return refusal;
+}
+
+Status SetKeyspaceBarrier(const pdpb::SetGCBarrierRequest& request, const State& /*state*/,
+                          std::uint64_t now_ms, KeyspaceGc& gc,
+                          pdpb::SetGCBarrierResponse* response) {
+  // The barriers are part of one replicated value, whose size must stay bounded.
+  constexpr std::size_t kMaxStateBytes = std::size_t{64} << 10;
+  RUTILE_RETURN_IF_ERROR(CheckBarrier(request, gc.txn_safe_point));
+  std::erase_if(gc.barriers,
+                [&](const auto& one) { return one.second.expires_at <= now_ms / 1000; });
+  const ServiceSafePoint point = {.safe_point = request.barrier_ts(),
+                                  .expires_at = ExpiryAfter(request.ttl_seconds(), now_ms)};
+  gc.barriers[request.barrier_id()] = point;
+  if (placement::EncodeKeyspaceGc(gc).size() > kMaxStateBytes) {
+    return Status(Code::kResourceExhausted,
+                  "the GC barriers of a keyspace are limited to 64 KiB; delete some");
+  }
+  FillBarrier(request.barrier_id(), point, now_ms, response->mutable_new_barrier_info());
+  return {};
+}
+
+Status DeleteKeyspaceBarrier(const pdpb::DeleteGCBarrierRequest& request, const State& /*state*/,
+                             std::uint64_t now_ms, KeyspaceGc& gc,
+                             pdpb::DeleteGCBarrierResponse* response) {
+  RUTILE_RETURN_IF_ERROR(CheckBarrierId(request.barrier_id()));
+  if (const auto deleted = gc.barriers.extract(request.barrier_id())) {
+    FillBarrier(deleted.key(), deleted.mapped(), now_ms, response->mutable_deleted_barrier_info());
+  }
+  return {};
+}
+
+void SetBarrier(Placement& placement, std::uint64_t now_ms,
+                const pdpb::SetGCBarrierRequest& request, const State& state,
+                pdpb::SetGCBarrierResponse* response, Done done) {
+  const Status refusal = CheckBarrier(request, TxnSafePoint(state));
+  if (!refusal.ok()) return RefuseInHeader(refusal, response, done);
+  const ServiceSafePoint point = {.safe_point = request.barrier_ts(),
+                                  .expires_at = ExpiryAfter(request.ttl_seconds(), now_ms)};
+  placement.Execute(
+      placement::SetServiceSafePoint{
+          .service = request.barrier_id(), .point = point, .now_seconds = now_ms / 1000},
+      [now_ms, id = request.barrier_id(), point, response,
+       done = std::move(done)](const Result<std::string>& result) mutable {
+        if (!result.ok()) return done(result.status());
+        const Result<LowestSafePoint> lowest = placement::DecodeLowestSafePoint(result.value());
+        if (!lowest.ok()) return done(lowest.status());
+        // It is one of those that the lowest is of, if it was taken.
+        const std::uint64_t reached = lowest.value().point.safe_point;
+        if (point.safe_point < reached) {
+          return RefuseInHeader(BarrierTooLate(point.safe_point, reached), response, done);
+        }
+        FillBarrier(id, point, now_ms, response->mutable_new_barrier_info());
+        done();
+      });
+}
+
+void DeleteBarrier(Placement& placement, std::uint64_t now_ms,
+                   const pdpb::DeleteGCBarrierRequest& request, const State& state,
+                   pdpb::DeleteGCBarrierResponse* response, Done done) {
+  const Status refusal = CheckBarrierId(request.barrier_id());
+  if (!refusal.ok()) return RefuseInHeader(refusal, response, done);
+  const auto found = state.service_safe_points.find(request.barrier_id());
+  if (found == state.service_safe_points.end()) return done();
+  FillBarrier(found->first, found->second, now_ms, response->mutable_deleted_barrier_info());
+  placement.Execute(
+      placement::SetServiceSafePoint{
+          .service = request.barrier_id(), .point = {}, .now_seconds = now_ms / 1000},
+      [done = std::move(done)](const Result<std::string>& result) mutable {
+        done(result.status());
+      });
+}
+
+void RegisterBarriers(Placement& placement, const Clock& clock, Methods* methods) {
+  HandleScoped<pdpb::SetGCBarrierRequest, pdpb::SetGCBarrierResponse>(
+      placement, clock, methods, "/pdpb.PD/SetGCBarrier", Scope::kAny, SetKeyspaceBarrier,
+      [&placement, &clock](const auto& request, const State& state, auto* response, Done done) {
+        SetBarrier(placement, clock.WallMillis(), request, state, response, std::move(done));
+      });
+  HandleScoped<pdpb::DeleteGCBarrierRequest, pdpb::DeleteGCBarrierResponse>(
+      placement, clock, methods, "/pdpb.PD/DeleteGCBarrier", Scope::kAny, DeleteKeyspaceBarrier,
+      [&placement, &clock](const auto& request, const State& state, auto* response, Done done) {
+        DeleteBarrier(placement, clock.WallMillis(), request, state, response, std::move(done));
+      });
+}
+
+Status GetKeyspaceGcState(const pdpb::GetGCStateRequest& request, const State& /*state*/,
+                          std::uint64_t now_ms, KeyspaceGc& gc,
+                          pdpb::GetGCStateResponse* response) {
+  FillKeyspaceGc(request.keyspace_scope().keyspace_id(), gc, !request.exclude_gc_barriers(), now_ms,
+                 response->mutable_gc_state());
+  if (request.include_global_gc_barriers()) response->mutable_global_gc_barriers();
+  return {};
+}
+
+void RegisterGcStates(Placement& placement, const Clock& clock, Methods* methods) {
+  HandleScoped<pdpb::GetGCStateRequest, pdpb::GetGCStateResponse>(
+      placement, clock, methods, "/pdpb.PD/GetGCState", Scope::kAny, GetKeyspaceGcState,
+      [&clock](const auto& request, const State& state, auto* response, Done done) {
+        FillGcState(state, !request.exclude_gc_barriers(), clock.WallMillis(),
+                    response->mutable_gc_state());
+        if (request.include_global_gc_barriers()) response->mutable_global_gc_barriers();
+        done();
+      });
+  HandlePlacementCall<pdpb::GetAllKeyspacesGCStatesRequest, pdpb::GetAllKeyspacesGCStatesResponse>(
+      methods, placement.cluster(), "/pdpb.PD/GetAllKeyspacesGCStates",
+      FromView<pdpb::GetAllKeyspacesGCStatesRequest, pdpb::GetAllKeyspacesGCStatesResponse>(
+          placement, [&clock](const auto& request, const State& state, auto* response) {
+            FillGcState(state, !request.exclude_gc_barriers(), clock.WallMillis(),
+                        response->add_gc_states());
+            for (const auto& [id, keyspace] : state.keyspaces) {
+              if (!placement::HasKeyspaceLevelGc(keyspace)) continue;
+              const Result<KeyspaceGc> gc = placement::LoadKeyspaceGc(state, id);
+              if (!gc.ok()) return Status(gc.status());
+              FillKeyspaceGc(id, gc.value(), !request.exclude_gc_barriers(), clock.WallMillis(),
+                             response->add_gc_states());
+            }
+            return Status();
+          }));
+}
+
+void RaiseGcSafePoint(Placement& placement, std::uint64_t target,
+                      UniqueFunction<void(Result<std::uint64_t>)> done) {
+  placement.Execute(placement::RaiseGcSafePoint{target},
+                    [done = std::move(done)](const Result<std::string>& result) mutable {
+                      if (!result.ok()) return done(result.status());
+                      done(NumberOf(result.value()));
+                    });
+}
+
+std::string ValuesOf(std::uint64_t present, std::uint64_t target) {
+  return "current value: " + std::to_string(present) + ", given: " + std::to_string(target);
+}
+
+// `kind` as PD has it in the error's name, and `name` in its text.
+Status Decreasing(const std::string& kind, const std::string& name, std::uint64_t present,
+                  std::uint64_t target) {
+  return Status(Code::kInvalidArgument,
+                "[PD:gc:ErrDecreasing" + kind + "SafePoint]trying to update " + name +
+                    " safe point to a smaller value, " + ValuesOf(present, target));
+}
+
+// Why the stores' safe point cannot be raised to `target`.
+Status CheckGcTarget(std::uint64_t present, std::uint64_t txn_safe_point, std::uint64_t target) {
+  if (target < present) return Decreasing("GC", "GC", present, target);
+  if (target <= txn_safe_point) return {};
+  return Status(Code::kInvalidArgument,
+                "[PD:gc:ErrGCSafePointExceedsTxnSafePoint]trying to update GC safe point to a too "
+                "large value that exceeds the txn safe point, " +
+                    ValuesOf(present, target) +
+                    ", current txn safe point: " + std::to_string(txn_safe_point));
+}
+
+Status AdvanceKeyspaceTxnSafePoint(const pdpb::AdvanceTxnSafePointRequest& request,
+                                   const State& state, std::uint64_t now_ms, KeyspaceGc& gc,
+                                   pdpb::AdvanceTxnSafePointResponse* response) {
+  const std::uint64_t target = request.target();
+  if (target < gc.txn_safe_point) return Decreasing("Txn", "txn", gc.txn_safe_point, target);
+  RUTILE_RETURN_IF_ERROR(CheckSafePointTarget(state, target, now_ms / 1000));
+  const std::optional<Blocker> blocker = FindBarrier(gc.barriers, target, now_ms / 1000);
+  response->set_old_txn_safe_point(gc.txn_safe_point);
+  gc.txn_safe_point = std::max(gc.txn_safe_point, blocker ? blocker->point.safe_point : target);
+  response->set_new_txn_safe_point(gc.txn_safe_point);
+  response->set_blocker_description(blocker ? blocker->description : "");
+  return {};
+}
+
+Status AdvanceKeyspaceGcSafePoint(const pdpb::AdvanceGCSafePointRequest& request,
+                                  const State& /*state*/, std::uint64_t /*now_ms*/, KeyspaceGc& gc,
+                                  pdpb::AdvanceGCSafePointResponse* response) {
+  RUTILE_RETURN_IF_ERROR(CheckGcTarget(gc.gc_safe_point, gc.txn_safe_point, request.target()));
+  response->set_old_gc_safe_point(std::exchange(gc.gc_safe_point, request.target()));
+  response->set_new_gc_safe_point(gc.gc_safe_point);
+  return {};
+}
+
+void RegisterAdvances(Placement& placement, const Clock& clock, Methods* methods) {
+  HandleScoped<pdpb::AdvanceTxnSafePointRequest, pdpb::AdvanceTxnSafePointResponse>(
+      placement, clock, methods, "/pdpb.PD/AdvanceTxnSafePoint", Scope::kCollector,
+      AdvanceKeyspaceTxnSafePoint,
+      [&placement, &clock](const auto& request, const State&, auto* response, Done done) {
+        AdvanceTxnSafePoint(
+            placement, request.target(), clock.WallMillis() / 1000,
+            [target = request.target(), response,
+             done = std::move(done)](const Result<TxnSafePointMove>& move) mutable {
+              if (!move.ok()) return done(move.status());
+              if (target < move.value().before) {
+                return RefuseInHeader(Decreasing("Txn", "txn", move.value().before, target),
+                                      response, done);
+              }
+              response->set_old_txn_safe_point(move.value().before);
+              response->set_new_txn_safe_point(move.value().after);
+              if (move.value().blocker) {
+                response->set_blocker_description(move.value().blocker->description);
+              }
+              done();
+            });
+      });
+  HandleScoped<pdpb::AdvanceGCSafePointRequest, pdpb::AdvanceGCSafePointResponse>(
+      placement, clock, methods, "/pdpb.PD/AdvanceGCSafePoint", Scope::kCollector,
+      AdvanceKeyspaceGcSafePoint,
+      [&placement, &clock](const auto& request, const State& state, auto* response, Done done) {
+        Status refusal = CheckGcTarget(state.gc_safe_point, TxnSafePoint(state), request.target());
+        if (refusal.ok()) {
+          refusal = CheckSafePointTarget(state, request.target(), clock.WallMillis() / 1000);
+        }
+        if (!refusal.ok()) return RefuseInHeader(refusal, response, done);
+        response->set_old_gc_safe_point(state.gc_safe_point);
+        RaiseGcSafePoint(placement, request.target(),
+                         [response, done = std::move(done)](Result<std::uint64_t> point) mutable {
+                           if (!point.ok()) return done(point.status());
+                           response->set_new_gc_safe_point(point.value());
+                           done();
+                         });
+      });
+}
+
+// For collectors that know of one safe point only: the transactions' goes first, and as far as
+// nobody needs what is older. Below what it is nothing happens.
+void UpdateGcSafePoint(Placement& placement, std::uint64_t now_seconds, std::uint64_t target,
+                       UniqueFunction<void(Result<std::uint64_t>)> done) {
+  AdvanceTxnSafePoint(
+      placement, target, now_seconds,
+      [&placement, target, done = std::move(done)](const Result<TxnSafePointMove>& move) mutable {
+        if (!move.ok()) return done(move.status());
+        RaiseGcSafePoint(placement, std::min(target, move.value().after), std::move(done));
+      });
+}
+
+void RegisterGcSafePoints(Placement& placement, const Clock& clock, Methods* methods) {
+  HandlePlacementCall<pdpb::GetGCSafePointRequest, pdpb::GetGCSafePointResponse>(
+      methods, placement.cluster(), "/pdpb.PD/GetGCSafePoint",
+      FromView<pdpb::GetGCSafePointRequest, pdpb::GetGCSafePointResponse>(
+          placement, [](const auto&, const State& state, auto* response) {
+            response->set_safe_point(state.gc_safe_point);
+            return Status();
+          }));
+  HandlePlacementCall<pdpb::UpdateGCSafePointRequest, pdpb::UpdateGCSafePointResponse>(
+      methods, placement.cluster(), "/pdpb.PD/UpdateGCSafePoint",
+      [&placement, &clock](const auto& request, auto* response, Done done) {
+        UpdateGcSafePoint(placement, clock.WallMillis() / 1000, request.safe_point(),
+                          [response, done = std::move(done)](Result<std::uint64_t> point) mutable {
+                            if (!point.ok()) return done(point.status());
+                            response->set_new_safe_point(point.value());
+                            done();
+                          });
+      });
+  HandlePlacementCall<pdpb::UpdateServiceGCSafePointRequest,
+                      pdpb::UpdateServiceGCSafePointResponse>(
+      methods, placement.cluster(), "/pdpb.PD/UpdateServiceGCSafePoint",
+      [&placement, &clock](const auto& request, auto* response, Done done) {
+        UpdateServiceSafePoint(placement, clock.WallMillis(), request, response, std::move(done));
+      });
+}
+
+}  // namespace
+
+void RegisterSafePointCalls(Placement& placement, const Clock& clock, Methods* methods) {
+  RegisterGcSafePoints(placement, clock, methods);
+  RegisterAdvances(placement, clock, methods);
+  RegisterBarriers(placement, clock, methods);
+  RegisterGcStates(placement, clock, methods);
+  HandlePlacementCall<pdpb::GetExternalTimestampRequest, pdpb::GetExternalTimestampResponse>(
+      methods, placement.cluster(), "/pdpb.PD/GetExternalTimestamp",
+      FromView<pdpb::GetExternalTimestampRequest, pdpb::GetExternalTimestampResponse>(
+          placement, [](const auto&, const State& state, auto* response) {
+            response->set_timestamp(NumberAt(state, kExternalTimestampKey));
+            return Status();
+          }));
+  HandlePlacementCall<pdpb::SetExternalTimestampRequest, pdpb::SetExternalTimestampResponse>(
+      methods, placement.cluster(), "/pdpb.PD/SetExternalTimestamp",
+      [&placement](const auto& request, auto*, Done done) {
+        SetExternalTimestamp(placement, request.timestamp(), std::move(done));
+      });
+}
+
+}  // namespace rutile::rpc

@@ -1,0 +1,28 @@
+#pragma once
+
+#include <memory>
+
+#include "base/quota.h"
+#include "kv/bulk/duplicate_scan.h"
+#include "rpc/services/served.h"
+#include "store/store.h"
+#include "transport/stream.h"
+
+namespace rutile::rpc {
+
+// What the DuplicateDetect streams of a node share.
+struct DuplicateStreamParts {
+  store::Store& store;  // Outlives the streams.
+  Served served = {};
+  // Counts the pages that clients have not read yet. A page that does not fit ends its stream with
+  // ServerIsBusy.
+  std::shared_ptr<MemoryQuota> unsent = std::make_shared<MemoryQuota>(std::size_t{128} << 20);
+  kv::DuplicateScan::Limits limits = {};
+};
+
+// Returns the handler of one ImportSST/DuplicateDetect call: one request, answered with a stream of
+// pages. The next page is read only after the previous one was written to the connection.
+std::unique_ptr<StreamHandler> NewDuplicateStream(const DuplicateStreamParts& parts,
+                                                  std::shared_ptr<StreamSender> sender);
+
+}  // namespace rutile::rpc

@@ -1,0 +1,142 @@
+#include "rpc/services/tikv/store_service.h"
+
+#include <algorithm>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "codec/memcomparable.h"
+#include "rpc/services/convert.h"
+#include "rpc/services/split_limits.h"
+#include "rpc/services/tikv/coprocessor_calls.h"
+
+namespace rutile::rpc {
+namespace {
+
+// Of the oldest write that is not durable: as it should be below, and a disk that stands still.
+constexpr Duration kPrompt = Milliseconds(100);
+constexpr Duration kStandstill = Seconds(1);
+constexpr std::int32_t kSlowest = 100;
+
+// Where to split; older clients name one key in a field of its own.
+std::vector<std::string> KeysOf(const kvrpcpb::SplitRegionRequest& request) {
+#pragma GCC diagnostic push
+#pragma GCC diagnostic ignored "-Wdeprecated-declarations"
+  if (!request.split_key().empty()) return {request.split_key()};
+#pragma GCC diagnostic pop
+  return ToVector(request.split_keys());
+}
+
+// As borders, in their order, each once.
+std::vector<std::string> BordersOf(const kvrpcpb::SplitRegionRequest& request,
+                                   codec::ApiVersion api) {
+  std::vector<std::string> keys = KeysOf(request);
+  if (!request.is_raw_kv() || api == codec::ApiVersion::kV2) {
+    for (std::string& key : keys) key = codec::EncodeMemcomparable(key);
+  }
+  std::ranges::sort(keys);
+  keys.erase(std::unique(keys.begin(), keys.end()), keys.end());
+  return keys;
+}
+
+void Answer(const store::SplitOutcome& outcome, kvrpcpb::SplitRegionResponse* response) {
+  if (const auto* error = std::get_if<store::RegionError>(&outcome)) {
+    ToProto(*error, response->mutable_region_error());
+  } else if (const auto* status = std::get_if<Status>(&outcome)) {
+    response->mutable_region_error()->set_message(std::string(status->message()));
+  } else {
+    for (const store::Region& part : std::get<std::vector<store::Region>>(outcome)) {
+      ToProto(part, response->add_regions());
+    }
+  }
+}
+
+}  // namespace
+
+void StoreService::SplitRegion(const kvrpcpb::SplitRegionRequest& request,
+                               kvrpcpb::SplitRegionResponse* response, Finished done) {
+  const codec::KeyMode mode =
+      request.is_raw_kv() ? codec::KeyMode::kRaw : codec::KeyMode::kTransactional;
+  if (const std::optional<std::string> why = Unserved(request.context(), served_, mode)) {
+    response->mutable_region_error()->set_message(*why);
+    return done();
+  }
+  if (const Status status = CheckSplitKeys(KeysOf(request)); !status.ok()) {
+    // Clients do not retry this error.
+    response->mutable_region_error()->mutable_raft_entry_too_large();
+    Answer(status, response);
+    return done();
+  }
+  store::RequestHeader header = ToHeader(request.context());
+  header.from_follower = false;
+  // First whoever knows the region wrong is told so.
+  store_.Read(header, [this, header, response, keys = BordersOf(request, served_.api),
+                       done = std::move(done)](const store::ReadView* data,
+                                               const store::RegionError* error) mutable {
+    if (data == nullptr) {
+      Answer(*error, response);
+      return done();
+    }
+    const store::Region& region = data->region;
+    std::erase(keys, region.start_key);
+    for (const std::string& key : keys) {
+      if (region.Contains(key)) continue;
+      Answer(store::RegionError(store::NotIn(region, key)), response);
+      return done();
+    }
+    if (keys.empty()) {
+      ToProto(region, response->add_regions());
+      return done();
+    }
+    header.epoch = region.epoch;
+    split_(header, std::move(keys),
+           [response, done = std::move(done)](const store::SplitOutcome& outcome) mutable {
+             Answer(outcome, response);
+             done();
+           });
+  });
+}
+
+void StoreService::GetStoreSafeTs(const kvrpcpb::StoreSafeTSRequest& request,
+                                  kvrpcpb::StoreSafeTSResponse* response, Finished done) {
+  const kvrpcpb::KeyRange& range = request.key_range();
+  response->set_safe_ts(txn_.ResolvedIn(range.start_key(), range.end_key()).value());
+  done();
+}
+
+std::int32_t StoreService::SlowScoreOf(Duration wait) {
+  if (wait < kPrompt) return kPromptScore;
+  return static_cast<std::int32_t>(std::min(wait, kStandstill) * kSlowest / kStandstill);
+}
+
+void StoreService::FillHealth(kvrpcpb::HealthFeedback* out) const {
+  out->set_store_id(store_.id().value());
+  out->set_feedback_seq_no(store_.clock().WallMillis());  // Which of two came later.
+  out->set_slow_score(SlowScore());
+}
+
+void StoreService::GetHealthFeedback(const kvrpcpb::GetHealthFeedbackRequest& /*request*/,
+                                     kvrpcpb::GetHealthFeedbackResponse* response, Finished done) {
+  FillHealth(response->mutable_health_feedback());
+  done();
+}
+
+void StoreService::Coprocessor(const coprocessor::Request& request, coprocessor::Response* response,
+                               Finished done) {
+  AnswerCoprocessor(
+      {.txn = txn_, .served = served_, .clock = store_.clock(), .memory = query_memory_}, request,
+      response, std::move(done));
+}
+
+void StoreService::Register(Methods* methods) {
+  const auto add = [this, methods](const char* name, auto call) {
+    methods->HandleMember(std::string("/tikvpb.Tikv/") + name, this, call);
+  };
+  add("SplitRegion", &StoreService::SplitRegion);
+  add("GetStoreSafeTS", &StoreService::GetStoreSafeTs);
+  add("GetHealthFeedback", &StoreService::GetHealthFeedback);
+  add("Coprocessor", &StoreService::Coprocessor);
+}
+
+}  // namespace rutile::rpc

@@ -1,0 +1,180 @@
+#include "rpc/services/txn/txn_safe_point.h"
+
+#include <algorithm>
+#include <charconv>
+#include <memory>
+#include <string_view>
+#include <utility>
+
+namespace rutile::rpc {
+namespace {
+
+using placement::LowestSafePoint;
+using placement::Placement;
+using placement::ServiceSafePoint;
+using placement::State;
+
+// Below it, each server of TiDB keeps the start of its oldest transaction as decimal text.
+constexpr std::string_view kOldestStarts = "/tidb/server/minstartts/";
+
+// A name that anybody may have chosen, for people.
+std::string Quoted(std::string_view name) {
+  constexpr char kDigits[] = "0123456789abcdef";
+  std::string text = "\"";
+  for (const char c : name) {
+    const auto byte = static_cast<unsigned char>(c);
+    if (c == '"' || c == '\\') {
+      text += {'\\', c};
+    } else if (byte >= 0x20 && byte < 0x7f) {
+      text += c;
+    } else {
+      text += {'\\', 'x', kDigits[byte >> 4], kDigits[byte & 15]};
+    }
+  }
+  return text + '"';
+}
+
+std::string Describe(const std::string& name, const ServiceSafePoint& point,
+                     std::uint64_t now_seconds) {
+  const std::string end = point.expires_at == ServiceSafePoint::kNever
+                              ? "never"
+                              : "in " + std::to_string(point.expires_at - now_seconds) + " s";
+  return "GCBarrier { BarrierID: " + Quoted(name) +
+         ", BarrierTS: " + std::to_string(point.safe_point) + ", ExpirationTime: " + end + " }";
+}
+
+class Advance : public std::enable_shared_from_this<Advance> {
+ public:
+  using Done = UniqueFunction<void(Result<TxnSafePointMove>)>;
+
+  Advance(Placement& placement, std::uint64_t target, std::uint64_t now_seconds, Done done)
+      : placement_(placement), target_(target), now_seconds_(now_seconds), done_(std::move(done)) {}
+
+  void Run() {
+    if (tries_-- == 0) {
+      return done_(Status(Code::kUnavailable,
+                          "others change the transactions' safe point all the time; try again"));
+    }
+    placement_.CurrentView([self = shared_from_this()](Result<std::shared_ptr<const State>> view) {
+      if (!view.ok()) return self->done_(view.status());
+      self->Take(*view.value());
+    });
+  }
+
+ private:
+  void Take(const State& state) {
+    if (Status status = CheckSafePointTarget(state, target_, now_seconds_); !status.ok()) {
+      return done_(std::move(status));
+    }
+    const std::uint64_t present = TxnSafePoint(state);
+    move_ = {.before = present, .after = std::max(present, target_), .blocker = {}};
+    move_.blocker = FindBlocker(state, move_.after, now_seconds_);
+    if (move_.blocker) move_.after = std::max(present, move_.blocker->point.safe_point);
+    const auto value = state.values.find(kTxnSafePointKey);
+    value_ = value == state.values.end() ? std::nullopt : std::optional(value->second);
+    if (move_.after == move_.before) return Publish();
+    Reserve();
+  }
+
+  void Reserve() {
+    placement_.Execute(
+        placement::SetServiceSafePoint{
+            .service = std::string(placement::kGcWorker),
+            .point = {.safe_point = move_.after, .expires_at = ServiceSafePoint::kNever},
+            .now_seconds = now_seconds_},
+        [self = shared_from_this()](const Result<std::string>& result) {
+          if (!result.ok()) return self->done_(result.status());
+          const Result<LowestSafePoint> lowest = placement::DecodeLowestSafePoint(result.value());
+          if (!lowest.ok()) return self->done_(lowest.status());
+          // Somebody has come between the look and the command. He is let in.
+          if (lowest.value().point.safe_point < self->move_.after) return self->Run();
+          self->Publish();
+        });
+  }
+
+  void Publish() {
+    if (move_.after <= (value_ ? NumberOf(*value_) : 0)) return done_(std::move(move_));
+    placement_.Execute(
+        placement::CompareAndPutValue{
+            .key = kTxnSafePointKey, .expected = value_, .value = std::to_string(move_.after)},
+        [self = shared_from_this()](const Result<std::string>& result) {
+          if (!result.ok()) return self->done_(result.status());
+          if (result.value() != "1") return self->Run();
+          self->done_(std::move(self->move_));
+        });
+  }
+
+  Placement& placement_;
+  const std::uint64_t target_;
+  const std::uint64_t now_seconds_;
+  Done done_;
+  int tries_ = 10;
+  TxnSafePointMove move_;
+  std::optional<std::string> value_;  // What clients of some age see, as of the last look.
+};
+
+}  // namespace
+
+std::uint64_t NumberOf(std::string_view text) {
+  std::uint64_t number = 0;
+  std::from_chars(text.data(), text.data() + text.size(), number);
+  return number;
+}
+
+std::uint64_t TxnSafePoint(const State& state) {
+  const auto value = state.values.find(kTxnSafePointKey);
+  return std::max(state.gc_safe_point, value == state.values.end() ? 0 : NumberOf(value->second));
+}
+
+Status CheckSafePointTarget(const State& state, std::uint64_t target, std::uint64_t now_seconds) {
+  constexpr std::uint64_t kMaxDriftMs = 60'000;
+  // No timestamp is above the replicated bound. The bound lags the clock while nobody asks for one.
+  const std::uint64_t now_ms = std::max(state.timestamp_bound_ms, now_seconds * 1000);
+  const std::uint64_t target_ms = target >> placement::Timestamp::kLogicalBits;
+  if (target_ms <= now_ms + kMaxDriftMs) return {};
+  return Status(Code::kInvalidArgument,
+                "safe point " + std::to_string(target) + " is " +
+                    std::to_string((target_ms - now_ms) / 1000) +
+                    " s ahead of the timestamp oracle, and no transaction could start until then; "
+                    "use a timestamp from the past");
+}
+
+bool IsCollectedByTidb(const State& state) {
+  // Its first start writes it, and without a lease.
+  return state.values.find("/tidb/ddl/global_schema_version") != state.values.end();
+}
+
+std::optional<Blocker> FindBarrier(const std::map<std::string, ServiceSafePoint>& barriers,
+                                   std::uint64_t target, std::uint64_t now_seconds) {
+  std::optional<Blocker> lowest;
+  for (const auto& [service, point] : barriers) {
+    if (service == placement::kGcWorker || point.expires_at <= now_seconds) continue;
+    if (point.safe_point >= (lowest ? lowest->point.safe_point : target)) continue;
+    lowest = Blocker{.name = service, .point = point};
+  }
+  if (lowest) lowest->description = Describe(lowest->name, lowest->point, now_seconds);
+  return lowest;
+}
+
+std::optional<Blocker> FindBlocker(const State& state, std::uint64_t target,
+                                   std::uint64_t now_seconds) {
+  std::optional<Blocker> lowest = FindBarrier(state.service_safe_points, target, now_seconds);
+  for (auto at = state.values.lower_bound(std::string(kOldestStarts));
+       at != state.values.end() && at->first.starts_with(kOldestStarts); ++at) {
+    const std::uint64_t start = NumberOf(at->second);
+    if (start == 0 || start >= (lowest ? lowest->point.safe_point : target)) continue;
+    const std::string server = at->first.substr(kOldestStarts.size());
+    lowest = Blocker{.name = "tidb_min_start_ts_" + server,
+                     .point = {.safe_point = start, .expires_at = ServiceSafePoint::kNever},
+                     .description = "TiDBMinStartTS { Key: " + Quoted(server) +
+                                    ", MinStartTS: " + std::to_string(start) + " }"};
+  }
+  return lowest;
+}
+
+void AdvanceTxnSafePoint(Placement& placement, std::uint64_t target, std::uint64_t now_seconds,
+                         UniqueFunction<void(Result<TxnSafePointMove>)> done) {
+  std::make_shared<Advance>(placement, target, now_seconds, std::move(done))->Run();
+}
+
+}  // namespace rutile::rpc

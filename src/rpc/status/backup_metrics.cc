@@ -1,0 +1,51 @@
+#include "rpc/status/backup_metrics.h"
+
+#include <charconv>
+#include <cstdint>
+#include <map>
+#include <string_view>
+
+#include "base/diagnostics/metrics.h"
+#include "base/printable.h"
+#include "codec/backup_progress.h"
+
+namespace rutile::rpc {
+namespace {
+
+constexpr int kMaxBackupLocations = 64;
+
+// Any etcd client can write these values, so their number, keys and contents are not trusted.
+std::map<std::string, std::int64_t> RecordedTimes(const placement::Values& values,
+                                                  std::string_view prefix) {
+  std::map<std::string, std::int64_t> times;
+  int visited = 0;
+  const auto add = [&](const placement::ValuePtr& pair) {
+    const char* const end = pair->value.data() + pair->value.size();
+    std::int64_t seconds = 0;
+    const std::from_chars_result parsed = std::from_chars(pair->value.data(), end, seconds);
+    if (parsed.ec == std::errc() && parsed.ptr == end) {
+      times[Printable(std::string_view(pair->key).substr(prefix.size()))] = seconds;
+    }
+    return ++visited < kMaxBackupLocations;
+  };
+  values.Visit(placement::ValueKeys::WithPrefix(prefix), placement::Values::kNewest, add);
+  return times;
+}
+
+}  // namespace
+
+std::string RenderBackupMetrics(const placement::Values& values) {
+  MetricRegistry registry;
+  const auto add = [&](std::string_view prefix, std::string_view name, std::string_view help) {
+    for (const auto& [location, seconds] : RecordedTimes(values, prefix)) {
+      registry.AddGauge(name, help, {{"location", location}}).Set(seconds);
+    }
+  };
+  add(codec::kLastBackupPrefix, "rutile_backup_last_success_timestamp_seconds",
+      "Unix time of the snapshot in the last successful backup. Subtract it from now for the age.");
+  add(codec::kLogCheckpointPrefix, "rutile_log_backup_checkpoint_timestamp_seconds",
+      "Unix time up to which the log backup has all commits. Subtract it from now for the lag.");
+  return registry.Render();
+}
+
+}  // namespace rutile::rpc

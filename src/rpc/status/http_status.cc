@@ -1,0 +1,142 @@
+#include "rpc/status/http_status.h"
+
+#include <future>
+#include <string>
+#include <utility>
+
+#include "node/health/health_monitor.h"
+#include "rpc/http/server.h"
+#include "rpc/pd_api/pd_routes.h"
+#include "rpc/server/listener.h"
+#include "rpc/status/cluster_page.h"
+#include "rpc/status/node_metrics.h"
+#include "rpc/status/status_page.h"
+#include "transport/h2/listen_address.h"
+
+namespace rutile::rpc {
+namespace {
+
+// A node that does not answer for so long is stuck, most likely with its disk.
+constexpr Duration kStatusTimeout = Seconds(3);
+
+HttpResponse PlainText(int status, std::string text) {
+  return {.status = status, .content_type = "text/plain; charset=utf-8", .body = std::move(text)};
+}
+
+HttpResponse PlainJson(std::string json) {
+  return {.content_type = "application/json", .body = std::move(json)};
+}
+
+HttpResponse AnswerStatus(node::Node& node, bool is_brief) {
+  // The node may answer after this function has timed out.
+  const auto promise = std::make_shared<std::promise<std::string>>();
+  std::future<std::string> json = promise->get_future();
+  node.CollectStatus([promise](std::string text) { promise->set_value(std::move(text)); },
+                     {.is_brief = is_brief});
+  if (json.wait_for(kStatusTimeout) == std::future_status::ready) return PlainJson(json.get());
+  return PlainText(503, "the node does not answer; is its disk stuck?\n");
+}
+
+HttpResponse AnswerProfile(const HttpExtras::Profile& profile, const HttpRequest& request) {
+  constexpr std::uint64_t kMaxSeconds = 300;
+  const auto seconds = ParseUnsignedParam("seconds", request.Param("seconds").value_or("10"));
+  if (!seconds.ok() || seconds.value() < 1 || seconds.value() > kMaxSeconds) {
+    return PlainText(400, "seconds: give 1 to " + std::to_string(kMaxSeconds) + "\n");
+  }
+  Result<std::string> taken = profile(Seconds(static_cast<std::int64_t>(seconds.value())));
+  if (!taken.ok()) return PlainText(503, std::string(taken.status().message()) + "\n");
+  return {.content_type = "application/octet-stream", .body = std::move(taken).value()};
+}
+
+// What programs ask of a store before they choose their client's API version.
+std::string ConfigJson(const node::Node& node) {
+  const bool is_v2 = node.identity().api == codec::ApiVersion::kV2;
+  return std::string(R"({"storage":{"api-version":)") + (is_v2 ? "2" : "1") +
+         R"(,"enable-ttl":true}})" + "\n";
+}
+
+void AddStatusRoutes(HttpRouter& router, node::Node& node, std::function<bool()> serving,
+                     std::function<std::string()> more_metrics, const HttpExtras& extras) {
+  const auto get = [&router](std::string path, RouteCost cost, HttpHandler handler) {
+    router.Add(
+        {.method = "GET", .pattern = std::move(path), .cost = cost, .handler = std::move(handler)});
+  };
+  const auto page = [](const std::string& html) {
+    return [html](const HttpRequest&) {
+      return HttpResponse{.content_type = "text/html; charset=utf-8", .body = html};
+    };
+  };
+  get("/livez", RouteCost::kInstant, [](const HttpRequest&) { return PlainText(200, "ok\n"); });
+  get("/readyz", RouteCost::kInstant, [&node, serving = std::move(serving)](const HttpRequest&) {
+    if (!serving()) return PlainText(503, "not serving\n");
+    const std::string reason = node.health().NotReadyReason();
+    return reason.empty() ? PlainText(200, "ok\n") : PlainText(503, "not ready: " + reason + "\n");
+  });
+  get("/", RouteCost::kCompute, page(ClusterPage()));
+  get("/node", RouteCost::kCompute, page(StatusPage()));
+  get("/status", RouteCost::kBlocking, [&node](const HttpRequest& request) {
+    return AnswerStatus(node, request.Param("brief").has_value());
+  });
+  get("/cluster", RouteCost::kCompute,
+      [&node](const HttpRequest&) { return PlainJson(node.DescribeCluster()); });
+  get("/metrics", RouteCost::kCompute,
+      [&node, more_metrics = std::move(more_metrics)](const HttpRequest&) {
+        return HttpResponse{.content_type = "text/plain; version=0.0.4; charset=utf-8",
+                            .body = RenderNodeMetrics(node) + (more_metrics ? more_metrics() : "")};
+      });
+  get("/config", RouteCost::kInstant,
+      [&node](const HttpRequest&) { return PlainJson(ConfigJson(node)); });
+  router.Add({.method = "POST",
+              .pattern = "/config",
+              .cost = RouteCost::kInstant,
+              .handler = [](const HttpRequest&) {
+                return PlainText(400,
+                                 "Rutile does not take TiKV's settings; use `rutile config set`\n");
+              }});
+  for (const auto& [name, profile] : extras.profiles) {
+    get("/debug/pprof/" + name, RouteCost::kBlocking, std::bind_front(AnswerProfile, profile));
+  }
+}
+
+}  // namespace
+
+class HttpStatusServer::Impl {
+ public:
+  explicit Impl(HttpService service) : server_(std::move(service)) {}
+  // The listener may be destroyed only after its loop has stopped.
+  ~Impl() { server_.Stop(); }
+
+  Status Listen(const std::string& address) {
+    RUTILE_RETURN_IF_ERROR(CheckListenAddress(address));
+    const auto adopt = [this](int fd, std::string peer) {
+      server_.Adopt({.fd = fd, .peer = std::move(peer)});
+    };
+    RUTILE_ASSIGN_OR_RETURN(listener_, Listener::Start(address, server_.loop(), adopt));
+    return {};
+  }
+  std::uint16_t port() const { return listener_->port(); }
+
+ private:
+  HttpServer server_;
+  std::unique_ptr<Listener> listener_;
+};
+
+HttpStatusServer::HttpStatusServer(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
+HttpStatusServer::~HttpStatusServer() = default;
+
+Result<std::unique_ptr<HttpStatusServer>> HttpStatusServer::Start(
+    const std::string& listen, node::Node& node, std::function<bool()> serving,
+    std::function<std::string()> more_metrics, bool is_encrypted, HttpExtras extras) {
+  HttpService service = NewPdService(node, {.is_encrypted = is_encrypted,
+                                            .is_guarded = std::move(extras.is_guarded),
+                                            .connect = std::move(extras.connect),
+                                            .unsupported = extras.unsupported});
+  AddStatusRoutes(service.router, node, std::move(serving), std::move(more_metrics), extras);
+  auto impl = std::make_unique<Impl>(std::move(service));
+  RUTILE_RETURN_IF_ERROR(impl->Listen(listen));
+  return std::unique_ptr<HttpStatusServer>(new HttpStatusServer(std::move(impl)));
+}
+
+std::uint16_t HttpStatusServer::port() const { return impl_->port(); }
+
+}  // namespace rutile::rpc

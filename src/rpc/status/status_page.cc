@@ -1,0 +1,131 @@
+#include "rpc/status/status_page.h"
+
+#include "rpc/status/page_frame.h"
+
+namespace rutile::rpc {
+namespace {
+
+constexpr char kNodeStyle[] =
+    R"html(.log { position: relative; width: 150px; height: 8px; border-radius: 4px;
+  background: var(--line); overflow: hidden; }
+.log i { position: absolute; inset: 0 auto 0 0; }
+#find { margin-left: 12px; padding: 2px 8px; font: inherit; color: inherit; text-transform: none;
+  letter-spacing: 0; background: var(--card); border: 1px solid var(--line); border-radius: 6px; }
+#error { display: none; margin-top: 14px; padding: 8px 12px; border-radius: 8px;
+  border: 1px solid var(--bad); color: var(--bad); }
+details { margin-top: 28px; } summary { cursor: pointer; color: var(--dim); }
+)html";
+
+constexpr char kNodeBody[] =
+    R"html(<header><h1 id="name">Rutile</h1><span id="verdict"></span>
+<span id="facts" class="dim"></span></header>
+<div id="error"></div><div id="problems"></div><div id="warnings"></div>
+<h2>Members</h2><div class="card"><table id="members"></table></div>
+<h2>Replicas on this node <input id="find" placeholder="region or key" aria-label="Find"></h2>
+<div class="card"><table id="replicas"></table></div><p id="more" class="dim"></p>
+<h2>Followers of the regions it leads</h2><div class="card"><table id="peers"></table></div>
+<details><summary>Key-value engine</summary><div class="card"><table id="engine"></table></div>
+</details>
+<p class="dim">As this node sees it; renewed every two seconds. <a href="/">The cluster</a> &middot;
+<a href="/status">JSON</a> &middot; <a href="/metrics">metrics</a></p>
+)html";
+
+constexpr char kNodeScript[] = R"html(const span = (seconds) => {
+  const s = Math.floor(seconds), d = Math.floor(s / 86400), h = Math.floor(s / 3600) % 24;
+  const m = Math.floor(s / 60) % 60;
+  return d ? `${d} d ${h} h` : h ? `${h} h ${m} min` : m ? `${m} min ${s % 60} s` : `${s} s`;
+};
+const bytes = (n) => n < 1024 ? n + " B" : n < 1048576 ? (n / 1024).toFixed(1) + " KiB"
+    : (n / 1048576).toFixed(1) + " MiB";
+
+// The part of the log that is kept, and how far it is committed and applied.
+const logBar = (r) => {
+  const width = Math.max(1, r.last - r.base);
+  const part = (index, color) => {
+    const bar = make("i");
+    bar.style.width = Math.max(0, Math.min(100, 100 * (index - r.base) / width)) + "%";
+    bar.style.background = `var(${color})`;
+    return bar;
+  };
+  return make("div", { className: "log",
+    title: `kept from ${r.base + 1} to ${r.last}, committed to ${r.committed}, ` +
+           `applied to ${r.applied}` }, [part(r.committed, "--bar2"), part(r.applied, "--bar")]);
+};
+const range = (r) => r.kind === "placement" ? "" :
+    (r.start_key || "first") + " … " + (r.end_key || "last");
+const roleTag = (r) => r.poisoned ? tag("stopped", "bad")
+    : r.impaired_until ? tag("being repaired", "wait")
+    : r.role === "leader" ? tag("leader", "good") : r.leader ? tag(r.role, "dim")
+    : tag(r.role + ", no leader", "wait");
+
+// More than these is no table that people read: what is not as it should be, then, or what is
+// looked for.
+const kMost = 50, kFarBehind = 1000;
+const isUnusual = (r) => r.poisoned || r.impaired_until || !r.leader ||
+    r.last - r.applied > kFarBehind || r.peers.some((p) => !p.active || p.lag > kFarBehind);
+const toBytes = (escaped) => escaped.replace(/\\x([0-9a-f]{2})/g,
+    (_, digits) => String.fromCharCode(parseInt(digits, 16)));
+const typed = () => toBytes(String.fromCharCode(...new TextEncoder().encode($("find").value)));
+const holds = (r, key) => r.kind !== "placement" && toBytes(r.start_key) <= key &&
+    (!r.end_key || key < toBytes(r.end_key));
+const choose = (all) => {
+  const text = typed();
+  if (text) return all.filter((r) => String(r.region) === text || holds(r, text));
+  return all.length <= kMost ? all : all.filter(isUnusual).slice(0, kMost);
+};
+const memberRow = (m, leader) => make("tr", {}, [
+  cell(m.name), cell(m.address, "mono"), number(m.store_id), cell(m.version, "dim"),
+  cell(m.name === leader ? tag("leads placement", "good") : ""),
+  cell(m.silent_seconds === null ? tag("not heard of yet", "wait")
+      : m.silent_seconds > 5 ? tag("silent for " + span(m.silent_seconds), "bad")
+      : tag("alive", "good"))]);
+const replicaRow = (r) => make("tr", { title: r.poisoned || "" }, [
+  cell(r.kind === "placement" ? "placement" : String(r.region)), cell(range(r), "mono"),
+  cell(roleTag(r)), number(r.term), cell(logBar(r)), number(r.applied), number(r.committed),
+  number(r.durable), number(r.last), cell(bytes(r.log_bytes_in_memory), "n")]);
+const peerRow = (r, p) => make("tr", {}, [
+  cell(r.kind === "placement" ? "placement" : String(r.region)), number(p.store),
+  cell(p.active ? tag(p.state, "good") : tag(p.state + ", silent", "bad")),
+  number(p.match), number(p.lag), number(p.inflight)]);
+
+const show = (text) => {
+  const s = JSON.parse(text);
+  // Larger than what a number of JavaScript holds.
+  const cluster = /"cluster_id":\s*(\d+)/.exec(text)[1];
+  document.title = s.name + " · Rutile";
+  $("name").textContent = s.name;
+  showHealth(s.health);
+  $("facts").textContent = `store ${s.store_id} of cluster ${cluster} · up ` +
+      span(s.uptime_seconds) + (s.placement_leader ? "" : " · placement has no leader");
+  fill("members", ["Name", "Address", "#Store", "Version", "", "State"],
+       s.members.map((m) => memberRow(m, s.placement_leader)), "none");
+  const chosen = choose(s.replicas);
+  const all = s.replicas.length + (s.unlisted?.replicas ?? 0);
+  const led = s.replicas.filter((r) => r.role === "leader").length + (s.unlisted?.leads ?? 0);
+  $("more").textContent = chosen.length === all ? "" :
+      `${chosen.length} of ${all} replicas, of which this node leads ${led}` +
+      (s.unlisted ? ". Of so many, rutile status --region or --key finds a healthy one" : "");
+  fill("replicas", ["Region", "Keys", "Role", "#Term", "Log", "#Applied", "#Committed", "#Durable",
+       "#Last", "#In memory"], chosen.map(replicaRow),
+       "none that is not as it should be");
+  fill("peers", ["Region", "#Store", "State", "#Match", "#Lag", "#In flight"],
+       chosen.filter((r) => r.role === "leader").flatMap(
+           (r) => r.peers.filter((p) => p.peer !== r.peer).map((p) => peerRow(r, p))),
+       "it leads no region that has followers");
+  fill("engine", ["Name", "#Value"], Object.entries(s.engine).map(
+       ([name, value]) => make("tr", {}, [cell(name, "mono"), number(value)])), "none");
+};
+let latest = "";
+$("find").oninput = () => latest && show(latest);
+follow("/status?brief", (text) => show(latest = text));
+)html";
+
+}  // namespace
+
+const std::string& StatusPage() {
+  static const auto* const page =
+      new std::string(FramePage({.style = kNodeStyle, .body = kNodeBody, .script = kNodeScript}));
+  return *page;
+}
+
+}  // namespace rutile::rpc

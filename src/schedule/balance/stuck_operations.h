@@ -1,0 +1,61 @@
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "base/diagnostics/problem.h"
+#include "base/time.h"
+#include "placement/cluster/cluster_view.h"
+#include "schedule/balance/cluster_view_builder.h"
+#include "schedule/plan/planner.h"
+
+namespace rutile::node {
+
+// Explains why a move, a drain or a decommission makes no progress. Each Why method returns a
+// clause for the operator, or an empty string if the operation is progressing or waits for its
+// turn. Regions and stores are given by their positions in the DrawnCluster.
+class StuckOperations {
+ public:
+  using StoreIndex = placement::Picture::StoreIndex;
+
+  // A move with a known obstacle is stuck after this time.
+  static constexpr Duration kBlockedMoveTime = Seconds(30);
+  // Any move is stuck after this time plus one second for each MiB of the region.
+  static constexpr Duration kSlowMoveTime = Seconds(120);
+
+  // `drawn` outlives the object.
+  explicit StuckOperations(const DrawnCluster& drawn)
+      : drawn_(drawn), planner_(drawn.picture, drawn.under_way) {}
+
+  std::string WhyMoveIsStuck(const placement::Order& move) const;
+  // The region has a replica on a store that is dead or being decommissioned.
+  std::string WhyReplicaStays(std::uint32_t region) const;
+  // The region's leader is on a store that is being drained.
+  std::string WhyLeaderStays(std::uint32_t region) const;
+  // The store is being decommissioned and no route names it any more. Unlike the others, this also
+  // describes a wait that is expected to end.
+  std::string WhyEmptyNodeStays(StoreIndex store, bool is_placement_voter) const;
+
+  // Returns one problem for all stuck moves, and one for each node whose drain or decommission is
+  // stuck. Obstacles that pass by themselves, such as an election, are left out.
+  std::vector<Problem> Problems() const;
+
+ private:
+  enum class Role : std::uint8_t { kLeader, kReplica };
+
+  const std::string& NameOf(StoreIndex store) const { return drawn_.stores[store].info.name; }
+  // Returns why the store cannot take on the role, as in "n2 is silent".
+  std::string ObstacleAt(StoreIndex store, Role role) const;
+  std::string WhyNoQuorum(std::uint32_t region) const;
+  std::string WhyNoMembershipChange(std::uint32_t region) const;
+  std::string WhyNoTarget(std::uint32_t region) const;
+  std::optional<Problem> StuckMoves() const;
+  std::optional<Problem> StuckNode(StoreIndex store) const;
+
+  const DrawnCluster& drawn_;
+  const placement::Planner planner_;
+};
+
+}  // namespace rutile::node

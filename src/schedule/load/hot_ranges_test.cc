@@ -1,0 +1,65 @@
+#include "schedule/load/hot_ranges.h"
+
+#include <gtest/gtest.h>
+
+#include <functional>
+#include <string>
+
+namespace rutile::node {
+namespace {
+
+class HotRangesTest : public ::testing::Test {
+ protected:
+  static constexpr Duration kPeriod = Seconds(10);
+  static constexpr int kPeriods = HotRanges::kHotFor / kPeriod;
+
+  // A thousand samples, each of `weight` reads that take 10 microseconds in the engine.
+  HotRange Look(const std::function<int(int)>& key_of, double weight = 1000) {
+    for (int i = 0; i < 1000; ++i) {
+      samples_.AddRead(RegionId(2), std::to_string(10000 + key_of(i)),
+                       i < large_below_ ? 100'000 : 0, Microseconds(10));
+    }
+    store::LoadSamples::Taken taken = samples_.Take();
+    taken.weight = weight;
+    return ranges_.Look(std::move(taken), kPeriod).at(0);
+  }
+
+  int large_below_ = 0;
+  store::LoadSamples samples_;
+  HotRanges ranges_{0.5};
+};
+
+TEST_F(HotRangesTest, ASteadyLoadIsHalvedAfterAMinute) {
+  for (int i = 1; i < kPeriods; ++i) EXPECT_FALSE(Look(std::identity()).split_at);
+  const HotRange range = Look(std::identity());
+  EXPECT_EQ(range.split_at, "10500");
+  EXPECT_NEAR(range.reads, 100'000, 1);
+}
+
+TEST_F(HotRangesTest, BytesCountAsWork) {
+  large_below_ = 200;
+  for (int i = 1; i < kPeriods; ++i) Look(std::identity());
+  EXPECT_EQ(Look(std::identity()).split_at, "10128");
+}
+
+TEST_F(HotRangesTest, AHotKeyIsNamedAndLeftAlone) {
+  for (int i = 0; i < 3 * kPeriods; ++i) {
+    const HotRange range = Look([](int n) { return n % 4 == 0 ? n : 7; });
+    EXPECT_FALSE(range.split_at);
+    EXPECT_EQ(range.key, "10007");
+    EXPECT_NEAR(range.key_requests, 75'000, 1);
+  }
+}
+
+TEST_F(HotRangesTest, ALoadThatMovesAlongTheKeysSplitsNothing) {
+  for (int i = 0; i < 3 * kPeriods; ++i)
+    EXPECT_FALSE(Look([i](int n) { return 1000 * i + n; }).split_at);
+}
+
+TEST_F(HotRangesTest, BurstsSplitNothing) {
+  for (int i = 0; i < 3 * kPeriods; ++i)
+    EXPECT_FALSE(Look(std::identity(), i % 4 == 0 ? 10 : 1000).split_at);
+}
+
+}  // namespace
+}  // namespace rutile::node

@@ -1,0 +1,23 @@
+#include "schedule/load/load_monitor.h"
+
+#include <gtest/gtest.h>
+
+namespace rutile::node {
+namespace {
+
+TEST(LoadWatch, WhatWasObservedBeforeDoesNotCount) {
+  Histogram times(Buckets::Exponential(1, 2, 10));
+  for (int i = 0; i < 1000; ++i) times.Observe(std::uint64_t{500});
+  const Histogram::Snapshot before = times.Read();
+  EXPECT_EQ(P99Between(before, times.Read(), times.buckets()), 0U);
+  for (int i = 0; i < 199; ++i) times.Observe(std::uint64_t{3});
+  times.Observe(std::uint64_t{400});
+  EXPECT_EQ(P99Between(before, times.Read(), times.buckets()), 4U);
+  for (int i = 0; i < 10; ++i) times.Observe(std::uint64_t{60});
+  EXPECT_EQ(P99Between(before, times.Read(), times.buckets()), 64U);
+  for (int i = 0; i < 10; ++i) times.Observe(std::uint64_t{1'000'000});
+  EXPECT_EQ(P99Between(before, times.Read(), times.buckets()), 512U);
+}
+
+}  // namespace
+}  // namespace rutile::node

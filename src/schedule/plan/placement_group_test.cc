@@ -1,0 +1,153 @@
+#include "schedule/plan/placement_group.h"
+
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <cstddef>
+
+namespace rutile::node {
+namespace {
+
+using State = GroupNode::State;
+using StepKind = store::MemberStep::Kind;
+
+// Carries out one step after the other, as the group would.
+class PlacementGroup : public ::testing::Test {
+ protected:
+  void Begin(std::size_t nodes) {
+    for (std::size_t i = 1; i <= nodes; ++i) {
+      nodes_.push_back({.store = StoreId(i)});
+      group_.peers.push_back({.id = PeerId(100 + i), .store = StoreId(i)});
+    }
+    leader_ = group_.peers.front().id;
+  }
+  void Join(std::size_t store, std::string zone = {}) {
+    nodes_.push_back({.store = StoreId(store), .zone = std::move(zone)});
+  }
+  GroupNode& Node(std::size_t store) {
+    return *std::ranges::find(nodes_, StoreId(store), &GroupNode::store);
+  }
+  void Settle() {
+    for (int i = 0; i < 100; ++i) {
+      const auto step = NextGroupStep(group_, leader_, nodes_);
+      if (!step) return;
+      if (step->leader != PeerId()) leader_ = step->leader;
+      for (const store::MemberStep& one : step->steps) Carry(one);
+      ASSERT_NE(group_.FindPeer(leader_), nullptr);
+      EXPECT_EQ(group_.FindPeer(leader_)->role, store::PeerRole::kVoter);
+      ExpectQuorum();
+    }
+    FAIL() << "it does not end";
+  }
+  // The voters, by their stores.
+  std::vector<std::uint64_t> Voters() const {
+    std::vector<std::uint64_t> voters;
+    for (const store::Peer& peer : group_.peers) {
+      if (peer.role == store::PeerRole::kVoter) voters.push_back(peer.store.value());
+    }
+    std::ranges::sort(voters);
+    return voters;
+  }
+
+  store::Region group_ = {.id = store::kPlacementRegion};
+  std::vector<GroupNode> nodes_;
+  PeerId leader_;
+
+ private:
+  void Carry(const store::MemberStep& step) {
+    const auto peer = std::ranges::find(group_.peers, step.peer.id, &store::Peer::id);
+    switch (step.kind) {
+      case StepKind::kAddLearner:
+        group_.peers.push_back({.id = PeerId(next_peer_++),
+                                .store = step.peer.store,
+                                .role = store::PeerRole::kLearner});
+        break;
+      case StepKind::kPromote: peer->role = store::PeerRole::kVoter; break;
+      case StepKind::kDemote: peer->role = store::PeerRole::kLearner; break;
+      case StepKind::kRemove: group_.peers.erase(peer); break;
+    }
+  }
+  void ExpectQuorum() {
+    std::size_t live = 0;
+    for (const std::uint64_t store : Voters()) {
+      const auto node = std::ranges::find(nodes_, StoreId(store), &GroupNode::store);
+      live += node != nodes_.end() && node->state != State::kDead && node->state != State::kSilent;
+    }
+    EXPECT_GT(2 * live, Voters().size());
+  }
+
+  std::uint64_t next_peer_ = 1000;
+};
+
+using Stores = std::vector<std::uint64_t>;
+
+TEST_F(PlacementGroup, GrowsWithTheClusterAndIsNeverEven) {
+  Begin(1);
+  Join(2);
+  Settle();
+  EXPECT_EQ(Voters(), Stores({1}));
+  EXPECT_EQ(group_.peers.size(), 2u);  // And the other one learns.
+  Join(3);
+  Settle();
+  EXPECT_EQ(Voters(), Stores({1, 2, 3}));
+  for (std::size_t i = 4; i <= 6; ++i) Join(i);
+  Settle();
+  EXPECT_EQ(Voters(), Stores({1, 2, 3}));
+  EXPECT_EQ(group_.peers.size(), 6u);
+  Join(7);
+  Settle();
+  EXPECT_EQ(Voters().size(), 5u);
+}
+
+TEST_F(PlacementGroup, FiveZonesHaveAVoterEach) {
+  Begin(3);
+  for (std::size_t i = 1; i <= 3; ++i) Node(i).zone = std::to_string(i);
+  Join(4, "3");
+  Join(5, "4");
+  Join(6, "5");
+  Settle();
+  EXPECT_EQ(Voters(), Stores({1, 2, 3, 5, 6}));
+}
+
+TEST_F(PlacementGroup, ADeadVoterIsReplacedAndOtherwiseLeft) {
+  Begin(3);
+  Node(2).state = State::kDead;
+  Settle();
+  EXPECT_EQ(Voters(), Stores({1, 2, 3}));
+  Join(4);
+  Join(5);
+  Settle();
+  EXPECT_EQ(Voters(), Stores({1, 3, 4}));
+  Node(2).state = State::kUp;  // It comes back, and learns.
+  Settle();
+  EXPECT_EQ(Voters(), Stores({1, 3, 4}));
+  EXPECT_EQ(group_.peers.size(), 5u);
+}
+
+TEST_F(PlacementGroup, WhoLeavesHandsOverAndThenHasNothing) {
+  Begin(3);
+  Join(4);
+  Node(1).state = State::kLeaving;
+  Settle();
+  EXPECT_EQ(Voters(), Stores({2, 3, 4}));
+  std::erase_if(nodes_, [](const GroupNode& node) { return node.store == StoreId(1); });
+  Settle();
+  EXPECT_EQ(group_.PeerOn(StoreId(1)), nullptr);
+}
+
+TEST_F(PlacementGroup, ShrinksToOne) {
+  Begin(1);
+  Join(2);
+  Settle();
+  Node(1).state = State::kLeaving;
+  Settle();
+  EXPECT_EQ(Voters(), Stores({2}));
+}
+
+TEST_F(PlacementGroup, ThoseThatAClusterBeganWithGoOnVoting) {
+  Begin(5);
+  EXPECT_FALSE(NextGroupStep(group_, leader_, nodes_));
+}
+
+}  // namespace
+}  // namespace rutile::node

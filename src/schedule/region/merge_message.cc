@@ -1,0 +1,28 @@
+#include "schedule/region/merge_message.h"
+
+#include <utility>
+
+#include "codec/integers.h"
+
+namespace rutile::node {
+
+std::string Encode(const MergeMessage& message) {
+  std::string out;
+  codec::PutFixed8(&out, static_cast<std::uint8_t>(message.kind));
+  codec::PutBytes(&out, store::EncodeRegion(message.source));
+  codec::PutBytes(&out, store::EncodeRegion(message.target));
+  return out;
+}
+
+std::optional<MergeMessage> DecodeMergeMessage(std::string_view bytes) {
+  codec::Reader reader(bytes);
+  const auto kind = static_cast<MergeMessage::Kind>(reader.Fixed8());
+  Result<store::Region> source = store::DecodeRegion(reader.Bytes());
+  Result<store::Region> target = store::DecodeRegion(reader.Bytes());
+  if (kind < MergeMessage::Kind::kAsk || kind > MergeMessage::Kind::kTouch) return std::nullopt;
+  if (!reader.Done() || !source.ok() || !target.ok() || !source.value().frozen) return std::nullopt;
+  return MergeMessage{
+      .kind = kind, .source = std::move(source).value(), .target = std::move(target).value()};
+}
+
+}  // namespace rutile::node

@@ -1,0 +1,121 @@
+#include "server/bootstrap/identify_client.h"
+
+#include <future>
+#include <nlohmann/json.hpp>
+
+#include "base/json.h"
+#include "codec/crc64.h"
+#include "store/admin/split.h"
+#include "store/region/region.h"
+
+namespace rutile::cmd {
+namespace {
+
+constexpr Duration kIdentifyTimeout = Seconds(2);
+
+Result<IdentifyResponse> DecodeIdentifyResponse(const std::string& bytes) {
+  IdentifyResponse response;
+  if (response.ParseFromString(bytes)) return response;
+  return Status(Code::kInternal, "the answer cannot be decoded");
+}
+
+Result<IdentifyResponse> IdentifyByStatus(const std::string& bytes, std::uint64_t asker) {
+  using Json = nlohmann::json;
+  StatusResponse response;
+  const Json status = response.ParseFromString(bytes) ? ParseJson<Json>(response.json()) : Json();
+  if (!status.is_object() || !status.contains("cluster_id")) {
+    return Status(Code::kInternal, "the answer is not a node's status");
+  }
+  IdentifyResponse out;
+  out.set_cluster_id(status.value("cluster_id", std::uint64_t{0}));
+  out.set_store_id(status.value("store_id", std::uint64_t{0}));
+  out.set_name(status.value("name", ""));
+  out.set_has_leader(status.value("placement_leader", Json()).is_string());
+  for (const Json& member : status.value("members", Json::array())) {
+    KnownNode* node = out.add_nodes();
+    node->set_store_id(member.value("store_id", std::uint64_t{0}));
+    node->set_name(member.value("name", ""));
+    node->set_address(member.value("address", ""));
+    const Json silent = member.value("silent_seconds", Json());
+    if (node->store_id() != asker || !silent.is_number()) continue;
+    out.set_silent_ms(static_cast<std::uint64_t>(silent.get<double>() * 1000));
+  }
+  for (const Json& replica : status.value("replicas", Json::array())) {
+    if (replica.value("region", std::uint64_t{0}) != store::kPlacementRegion.value()) continue;
+    out.set_is_unused(replica.value("term", std::uint64_t{0}) ==
+                          store::kFirstOfGroup.term.value() &&
+                      !replica.value("members", Json::array()).empty());
+  }
+  return out;
+}
+
+}  // namespace
+
+void ToProto(const node::Founding& founding, FoundingDecree* out) {
+  out->set_cluster_id(founding.cluster.value());
+  for (const auto& [store, directory] : founding.directories) {
+    FoundingDecree::Directory* listed = out->add_directories();
+    listed->set_store_id(store.value());
+    listed->set_id(directory);
+  }
+}
+
+std::optional<node::Founding> FromProto(const FoundingDecree& decree) {
+  if (decree.cluster_id() == 0) return std::nullopt;
+  node::Founding founding{.cluster = ClusterId(decree.cluster_id())};
+  for (const FoundingDecree::Directory& listed : decree.directories()) {
+    founding.directories[StoreId(listed.store_id())] = listed.id();
+  }
+  return founding;
+}
+
+std::uint64_t TokenDigest(const std::string& token) { return codec::Crc64(token); }
+
+std::map<std::string, Result<IdentifyResponse>> IdentifyClient::Ask(
+    const std::set<std::string>& addresses, const IdentifyRequest& request) {
+  std::map<std::string, Result<IdentifyResponse>> answers = AskOnce(addresses, request);
+  std::set<std::string> earlier;
+  for (const auto& [address, answer] : answers) {
+    if (answer.status().code() != Code::kUnimplemented) continue;
+    connections_[address].is_earlier_release = true;
+    earlier.insert(address);
+  }
+  for (auto& [address, answer] : AskOnce(earlier, request)) answers.at(address) = std::move(answer);
+  return answers;
+}
+
+std::map<std::string, Result<IdentifyResponse>> IdentifyClient::AskOnce(
+    const std::set<std::string>& addresses, const IdentifyRequest& request) {
+  StatusRequest brief_status;
+  brief_status.set_brief(true);
+  std::map<std::string, std::future<Result<std::string>>> calls;
+  for (const std::string& address : addresses) {
+    Connection& connection = connections_[address];
+    if (connection.channel == nullptr) connection.channel = connect_(address);
+    const auto promise = std::make_shared<std::promise<Result<std::string>>>();
+    calls.emplace(address, promise->get_future());
+    const bool by_status = connection.is_earlier_release;
+    connection.channel->Call(
+        by_status ? "/rutile.Node/Status" : kIdentifyMethod,
+        by_status ? brief_status.SerializeAsString() : request.SerializeAsString(),
+        kIdentifyTimeout, [promise](Status status, std::string response) {
+          if (!status.ok()) return promise->set_value(std::move(status));
+          promise->set_value(std::move(response));
+        });
+  }
+  std::map<std::string, Result<IdentifyResponse>> answers;
+  for (auto& [address, call] : calls) {
+    const Result<std::string> bytes = call.get();
+    if (!bytes.ok()) {
+      connections_.erase(address);
+      answers.emplace(address, bytes.status());
+    } else if (connections_[address].is_earlier_release) {
+      answers.emplace(address, IdentifyByStatus(bytes.value(), request.store_id()));
+    } else {
+      answers.emplace(address, DecodeIdentifyResponse(bytes.value()));
+    }
+  }
+  return answers;
+}
+
+}  // namespace rutile::cmd

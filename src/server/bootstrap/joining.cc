@@ -1,0 +1,313 @@
+#include "server/bootstrap/joining.h"
+
+#include <algorithm>
+#include <array>
+#include <atomic>
+#include <memory>
+#include <optional>
+#include <set>
+#include <utility>
+
+#include "base/mutex.h"
+#include "client/await.h"
+#include "client/routing/placement_calls.h"
+#include "node/bootstrap/known_nodes.h"
+#include "server/bootstrap/loopback_check.h"
+#include "server/bootstrap/own_address.h"
+#include "transport/h2/listen_address.h"
+
+namespace rutile::cmd {
+namespace {
+
+constexpr const char* kJoinMethod = "/rutile.Node/Join";
+constexpr Duration kJoinTimeout = Seconds(5);
+constexpr Duration kProbeTimeout = Seconds(2);
+constexpr Duration kJoinRetryInterval = Seconds(1);
+constexpr Duration kJoinReminderInterval = Seconds(60);
+// A request that takes longer may have carried a stale time, so a clock warning means nothing.
+constexpr Duration kMaxRoundTripToCompareClocks = Milliseconds(900);
+
+// A node that is stopping hangs up, too, but then it is not there at the next try.
+constexpr int kMaxHangUps = 5;
+
+// Somebody listens, and ends the connection before any answer.
+bool SuggestsOtherTls(const Status& why) {
+  constexpr std::array kSigns = {"TLS", "closed the connection", "reset by peer"};
+  return std::ranges::any_of(
+      kSigns, [&](const char* sign) { return why.message().find(sign) != std::string_view::npos; });
+}
+
+Status OtherTls(const Status& why, bool has_tls) {
+  return Status(
+      Code::kFailedPrecondition,
+      std::string(why.message()) +
+          (has_tls ? "; give --tls-cert, --tls-key and --tls-ca as the other nodes have them, or "
+                     "none if they have none"
+                   : "; if the cluster uses TLS, give --tls-cert, --tls-key and --tls-ca"));
+}
+
+// A directory that already has data is never refused for being unencrypted: it may belong to a
+// cluster that is being encrypted node by node.
+bool NeedsUnencryptedCluster(FileSystem& files, const ServerOptions& options) {
+  return options.encryption_key_file.empty() && !options.allow_unencrypted &&
+         node::CheckIsEmpty(files).ok();
+}
+
+JoinRequest NewJoinRequest(const node::Identity& identity, const ServerOptions& options) {
+  JoinRequest request;
+  request.set_name(options.name);
+  if (options.is_api_given) request.set_api_version(std::string(ToString(options.api)));
+  request.set_cluster_version(options.cluster_version);
+  request.set_store_id(identity.store.value());
+  request.set_cluster_id(identity.cluster.value());
+  return request;
+}
+
+std::vector<placement::Member> MembersIn(const JoinResponse& response) {
+  std::vector<placement::Member> members;
+  members.reserve(static_cast<std::size_t>(response.nodes_size()));
+  for (const KnownNode& node : response.nodes()) {
+    members.push_back(
+        {.store = StoreId(node.store_id()), .name = node.name(), .address = node.address()});
+  }
+  return members;
+}
+
+// Sends `query` to all `addresses` at once. Returns the first answer from the query's own cluster.
+// If there is none, returns the answer of another cluster at the address `join`, if any.
+std::optional<JoinResponse> AskAnyMember(const client::Connect& connect,
+                                         const std::set<std::string>& addresses,
+                                         const std::string& join, const JoinRequest& query,
+                                         Duration timeout) {
+  struct Round {
+    Mutex mutex;
+    std::size_t pending GUARDED_BY(mutex) = 0;
+    std::optional<JoinResponse> answer GUARDED_BY(mutex);
+    std::atomic<bool> is_over = false;
+  };
+  const auto round = std::make_shared<Round>();
+  {
+    MutexLock lock(round->mutex);
+    round->pending = addresses.size();
+  }
+  std::vector<std::unique_ptr<client::Channel>> channels;
+  channels.reserve(addresses.size());
+  for (const std::string& address : addresses) {
+    channels.push_back(connect(address));
+    channels.back()->Call(kJoinMethod, query.SerializeAsString(), timeout,
+                          [round, cluster = query.cluster_id(), is_join = address == join](
+                              const Status& status, const std::string& bytes) {
+                            JoinResponse answer;
+                            const bool is_valid = status.ok() && answer.ParseFromString(bytes);
+                            const bool is_own = is_valid && answer.cluster_id() == cluster;
+                            // Earlier releases do not know queries, and their error means nothing.
+                            const bool is_final = is_own && answer.responder_store_id() != 0;
+                            MutexLock lock(round->mutex);
+                            if (round->is_over) return;
+                            if (is_final || (is_valid && !is_own && is_join))
+                              round->answer = std::move(answer);
+                            if (--round->pending > 0 && !is_final) return;
+                            round->is_over = true;
+                            round->is_over.notify_one();
+                          });
+  }
+  if (!addresses.empty()) round->is_over.wait(false);
+  MutexLock lock(round->mutex);
+  return round->answer;
+}
+
+}  // namespace
+
+Result<OwnCluster> Joining::Begin() {
+  RUTILE_RETURN_IF_ERROR(node::CheckIsEmpty(finder_.files));
+  RUTILE_RETURN_IF_ERROR(CompleteJoinAddresses(&options_));
+  if (options_.advertise == options_.join) {
+    return Status(Code::kInvalidArgument, "--join " + options_.join +
+                                              ": this is the new node's own address; name one "
+                                              "that is in the cluster, or choose another --listen");
+  }
+  RUTILE_RETURN_IF_ERROR(CheckJoinIsRoutable(options_, {}));
+  RUTILE_ASSIGN_OR_RETURN(const JoinResponse offer, Ask({}));
+  RUTILE_RETURN_IF_ERROR(CheckJoinIsRoutable(options_, MembersIn(offer)));
+  // The cluster must not count on a node that is going to fail at its port.
+  if (Status bound = rpc::ExplainBindFailure(options_.listen);
+      bound.code() == Code::kAlreadyExists) {
+    return bound;
+  }
+  const Result<codec::ApiVersion> api = codec::ParseApiVersion(offer.api_version());
+  if (!api.ok()) return api.status();
+  const node::Identity identity{.cluster = ClusterId(offer.cluster_id()),
+                                .store = StoreId(offer.store_id()),
+                                .name = offer.name(),
+                                .api = api.value()};
+  // The identity is saved first, so that every registered store has a data directory.
+  RUTILE_RETURN_IF_ERROR(node::SaveIdentity(finder_.files, identity));
+  return Resume(identity);
+}
+
+Result<OwnCluster> Joining::Resume(const node::Identity& identity) {
+  options_.name = identity.name;
+  RUTILE_RETURN_IF_ERROR(CompleteJoinAddresses(&options_));
+  RUTILE_ASSIGN_OR_RETURN(const JoinResponse answer, Ask(identity));
+  for (const KnownNode& old : answer.conflicts()) {
+    RUTILE_LOG(finder_.logger, kWarn,
+               "this node replaces a store that had its name or address; that store is "
+               "decommissioned and its replicas are re-replicated",
+               {"store", ToString(identity.store)}, {"old_store", std::to_string(old.store_id())},
+               {"old_name", old.name()}, {"old_address", old.address()});
+  }
+  node::KnownNodes known{.nodes = MembersIn(answer)};
+  RUTILE_RETURN_IF_ERROR(node::SaveKnownNodes(finder_.files, known));
+  return OwnCluster{
+      .cluster = node::ClusterSpec::Known(identity.cluster, identity.api, std::move(known.nodes)),
+      .identity = identity};
+}
+
+Result<JoinResponse> Joining::Ask(const node::Identity& identity) {
+  Result<JoinResponse> answer = AskUntilAnswered(identity);
+  waiting_.reset();
+  return answer;
+}
+
+void Joining::ExplainWait(const Status& why) {
+  std::string reason = "the node has not joined yet: " + std::string(why.message());
+  if (waiting_ != nullptr) return waiting_->SetReason(std::move(reason));
+  // If a port is taken, the node says so when it needs that port.
+  auto server = finder_.listen({}, std::move(reason));
+  if (server.ok()) waiting_ = std::move(server).value();
+}
+
+Result<JoinResponse> Joining::AskUntilAnswered(const node::Identity& identity) {
+  int hang_ups = 0;  // In a row.
+  std::string last_reason;
+  for (Duration waited{0};; waited += kJoinRetryInterval) {
+    Result<JoinResponse> answer = AskOnce(identity);
+    if (client::IsDenial(answer.status())) {  // Its secret is not theirs.
+      return answer.status().WithContext("--join " + options_.join);
+    }
+    if (answer.ok() && !answer.value().try_again()) {
+      const JoinResponse& response = answer.value();
+      if (!response.error().empty()) {
+        return Status(Code::kFailedPrecondition,
+                      "--join " + options_.join + ": " + response.error());
+      }
+      if (!response.warning().empty()) {
+        RUTILE_LOG(finder_.logger, kWarn, response.warning(), {"join", options_.join});
+      }
+      return answer;
+    }
+    const std::string reason = answer.ok() ? answer.value().error() : "";
+    Status why = answer.ok() ? Status(Code::kUnavailable, reason) : answer.status();
+    why = std::move(why).WithContext("--join " + options_.join);
+    hang_ups = !answer.ok() && SuggestsOtherTls(why) ? hang_ups + 1 : 0;
+    if (hang_ups == kMaxHangUps) return OtherTls(why, !options_.tls.empty());
+    if (!finder_.pause) return why;
+    const bool is_new_reason = std::exchange(last_reason, reason) != reason;
+    if (is_new_reason || waited % kJoinReminderInterval == Duration(0)) {
+      RUTILE_LOG(finder_.logger, kWarn, "the cluster cannot be joined yet, the node tries again",
+                 {"join", options_.join}, {"error", why.ToString()});
+    }
+    ExplainWait(why);
+    if (!finder_.pause(kJoinRetryInterval)) return why;
+  }
+}
+
+Result<JoinResponse> Joining::AskOnce(const node::Identity& identity) {
+  JoinRequest request = NewJoinRequest(identity, options_);
+  request.set_address(options_.advertise);
+  request.set_needs_unencrypted_cluster(NeedsUnencryptedCluster(finder_.files, options_));
+  RUTILE_ASSIGN_OR_RETURN(JoinResponse answer, Call(options_.join, request, kJoinTimeout));
+  // A directory with data never replaces another one.
+  if (answer.conflicts().empty() || !node::CheckIsEmpty(finder_.files).ok()) return answer;
+  for (const KnownNode& store : answer.conflicts()) {
+    if (const Status gone = CheckIsGone(store, answer.cluster_id()); !gone.ok()) {
+      answer.set_error(answer.error() + ". " + std::string(gone.message()));
+      return answer;
+    }
+    request.add_replaces(store.store_id());
+  }
+  return Call(options_.join, request, kJoinTimeout);
+}
+
+Status Joining::CheckIsGone(const KnownNode& store, std::uint64_t cluster) const {
+  const Instant begin = finder_.clock.Now();
+  const Result<JoinResponse> answer =
+      Call(store.address(), NewMemberQuery({}, options_), kProbeTimeout);
+  if (answer.ok()) {
+    // An earlier release does not say which store it is.
+    const std::uint64_t responder = answer.value().responder_store_id();
+    const bool is_it = responder == store.store_id() || responder == 0;
+    if (!is_it || answer.value().cluster_id() != cluster) return {};
+    return Status(Code::kAlreadyExists, "That node is running, so it is not replaced");
+  }
+  if (waiting_ != nullptr && store.address() == options_.advertise) return {};
+  // The kernel accepts connections for a process that is suspended.
+  const bool has_timed_out = finder_.clock.Now() - begin >= kProbeTimeout / 2;
+  if (!has_timed_out || !rpc::AcceptsConnections(store.address(), kProbeTimeout)) return {};
+  return Status(Code::kAlreadyExists, "A process still listens at " + store.address() +
+                                          " without answering; stop it to replace that node");
+}
+
+Result<JoinResponse> Joining::Call(const std::string& address, JoinRequest request,
+                                   Duration timeout) const {
+  const Instant begin = finder_.clock.Now();
+  request.set_wall_ms(finder_.clock.WallMillis());
+  const std::unique_ptr<client::Channel> channel = finder_.connect(address);
+  const auto bytes = client::Await<Result<std::string>>([&](const auto& done) {
+    channel->Call(kJoinMethod, request.SerializeAsString(), timeout,
+                  [done](Status status, std::string response) {
+                    if (!status.ok()) return done(std::move(status));
+                    done(std::move(response));
+                  });
+  });
+  if (!bytes.ok()) return bytes.status();
+  JoinResponse response;
+  if (!response.ParseFromString(bytes.value())) {
+    return Status(Code::kInternal, "the answer cannot be read");
+  }
+  if (finder_.clock.Now() - begin > kMaxRoundTripToCompareClocks) response.clear_warning();
+  return response;
+}
+
+JoinRequest NewMemberQuery(const node::Identity& identity, const ServerOptions& options) {
+  JoinRequest query = NewJoinRequest(identity, options);
+  query.set_is_query(true);
+  // An earlier release ignores that field and would register the sender with an empty address. It
+  // rejects a request with this version before it changes anything.
+  query.set_cluster_version(0);
+  return query;
+}
+
+Status CheckIsWanted(const ClusterFinder& finder, const OwnCluster& own,
+                     const ServerOptions& options) {
+  constexpr std::size_t kMaxAsked = 16;
+  std::set<std::string> addresses;
+  for (const placement::Member& member : own.cluster.members) {
+    if (addresses.size() < kMaxAsked) addresses.insert(member.address);
+  }
+  if (!options.join.empty()) addresses.insert(options.join);
+  addresses.erase(options.advertise);
+
+  JoinRequest query = NewMemberQuery(own.identity, options);
+  const bool needs_unencrypted = NeedsUnencryptedCluster(finder.files, options);
+  query.set_needs_unencrypted_cluster(needs_unencrypted);
+  // A restart waits less, because a running node also finds out that it was removed.
+  const std::optional<JoinResponse> answer = AskAnyMember(
+      finder.connect, addresses, options.join, query, needs_unencrypted ? Seconds(3) : Seconds(1));
+  if (!answer) return {};
+  if (answer->is_removed()) return RemovedNodeError(own.identity);
+  if (answer->error().empty() || (options.join.empty() && !needs_unencrypted)) return {};
+  return Status(Code::kFailedPrecondition, answer->error())
+      .WithContext(options.join.empty() ? "this node cannot join" : "--join " + options.join);
+}
+
+Status RemovedNodeError(const node::Identity& identity) {
+  return Status(Code::kFailedPrecondition,
+                "the data directory is that of node " + identity.name + " (store " +
+                    ToString(identity.store) + "), which was removed from cluster " +
+                    ToString(identity.cluster) +
+                    "; a node that was removed from the cluster cannot use its data: to join "
+                    "again, give an empty --data or delete this one");
+}
+
+}  // namespace rutile::cmd

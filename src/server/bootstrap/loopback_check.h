@@ -1,0 +1,29 @@
+#pragma once
+
+#include <optional>
+#include <vector>
+
+#include "base/diagnostics/problem.h"
+#include "base/status.h"
+#include "placement/placement.h"
+#include "server/server_options.h"
+
+// Finds loopback addresses in a cluster that spans several machines. The functions resolve host
+// names, so they may block.
+namespace rutile::cmd {
+
+// Returns a warning if other machines cannot reach this node, or this node cannot reach another,
+// because of a loopback address. It is not an error, since a local proxy may forward the traffic.
+// `members` may include the node itself.
+std::optional<Problem> FindLoopbackProblem(const ServerOptions& options,
+                                           const std::vector<placement::Member>& members);
+
+// The same before a start, with the members of --cluster or those that the data directory knows.
+std::optional<Problem> FindLoopbackProblem(const ServerOptions& options);
+
+// Returns an error if joining would put nodes of several machines into one cluster while one of
+// them advertises a loopback address. No proxy can make that work.
+Status CheckJoinIsRoutable(const ServerOptions& options,
+                           const std::vector<placement::Member>& members);
+
+}  // namespace rutile::cmd

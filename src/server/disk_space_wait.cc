@@ -1,0 +1,92 @@
+#include "server/disk_space_wait.h"
+
+#include <vector>
+
+#include "engine/rocks/damage/rocks_orphans.h"
+#include "wal/format/format.h"
+#include "wal/log_streams.h"
+
+namespace rutile::cmd {
+namespace {
+
+constexpr Duration kSpacePoll = Seconds(1);
+constexpr Duration kSpaceReminder = Seconds(60);
+// With less, an engine is not even asked to open: it writes a new list of its files first.
+constexpr std::uint64_t kSpaceToOpen = std::uint64_t{16} << 20;
+
+Status NoSpaceToOpen(const std::string& directory, std::uint64_t free_bytes) {
+  return Status(Code::kResourceExhausted,
+                "no space to start in " + directory + ": " + std::to_string(free_bytes) +
+                    " bytes free, " + std::to_string(kSpaceToOpen) +
+                    " needed; free some space on this disk or move the data directory");
+}
+
+// If the free space is unknown, returns as much as it takes to try.
+std::uint64_t FreeBytesToOpen(FileSystem& files) {
+  const Result<std::uint64_t> free = files.FreeBytes();
+  return free.ok() ? free.value() : kSpaceToOpen;
+}
+
+// What cannot be removed stays: the node waits for space then, as it would have.
+std::uint64_t RemoveSpares(FileSystem& files, const std::string& directory) {
+  const Result<std::vector<std::string>> names = files.List(directory);
+  if (!names.ok()) return 0;
+  std::uint64_t bytes = 0;
+  for (const std::string& name : names.value()) {
+    if (!wal::NumberIn(name, wal::kSpareSuffix) && !wal::NumberIn(name, wal::kNewSuffix)) continue;
+    std::string path = directory;
+    path.append("/").append(name);
+    const Result<std::unique_ptr<File>> file = files.Open(path);
+    const Result<std::uint64_t> size = file.ok() ? file.value()->Size() : file.status();
+    if (size.ok() && files.Remove(path).ok()) bytes += size.value();
+  }
+  return bytes;
+}
+
+// Removes the SSTs that a crash has left behind, or else the log's preallocated segments. Returns
+// the number of bytes freed.
+std::uint64_t MakeRoomToStart(FileSystem& files, const std::string& log, const std::string& tables,
+                              rocksdb::Env* env) {
+  const Result<std::uint64_t> orphans = engine::RemoveOrphanedTables(tables, env);
+  if (orphans.ok() && orphans.value() > 0) return orphans.value();
+  std::uint64_t bytes = RemoveSpares(files, log);
+  for (std::size_t stream = 1; files.Exists(wal::StreamDirectory(log, stream)); ++stream) {
+    bytes += RemoveSpares(files, wal::StreamDirectory(log, stream));
+  }
+  return bytes;
+}
+
+}  // namespace
+
+Status OpenWhenThereIsSpace(const SpaceWait& wait, const std::function<Status()>& open) {
+  const ServerOptions& options = wait.options;
+  int unexplained = 0;  // Counts consecutive failures after which there was enough space.
+  for (Duration waited{0};; waited += kSpacePoll) {
+    std::uint64_t free = FreeBytesToOpen(wait.files);
+    Status status = free < kSpaceToOpen ? NoSpaceToOpen(options.data, free) : open();
+    if (status.code() != Code::kResourceExhausted || !wait.pause) return status;
+    // Other programs change the free space too. Waiting does not help against other limits, but
+    // one failure may be because the space has only just come back.
+    free = FreeBytesToOpen(wait.files);
+    if (free >= options.replica.disk_reserve_bytes + options.log.segment_bytes) {
+      if (++unexplained > 1) return status;
+    } else {
+      unexplained = 0;
+      const std::uint64_t freed = MakeRoomToStart(wait.files, options.log.directory,
+                                                  wait.engine_directory, wait.engine_env);
+      if (freed > 0) {
+        RUTILE_LOG(wait.logger, kInfo, "the disk is full, files that are not needed were removed",
+                   {"bytes", std::to_string(freed)});
+      }
+    }
+    if (waited % kSpaceReminder == Duration(0)) {
+      RUTILE_LOG(wait.logger, kWarn, "the disk is full, the node starts when there is space",
+                 {"directory", options.data},
+                 {"free_bytes", std::to_string(FreeBytesToOpen(wait.files))},
+                 {"error", status.ToString()});
+    }
+    if (!wait.pause(kSpacePoll)) return status;
+  }
+}
+
+}  // namespace rutile::cmd

@@ -1,0 +1,31 @@
+#pragma once
+
+#include <functional>
+#include <string>
+
+#include "base/diagnostics/log.h"
+#include "env/env.h"
+#include "server/server_options.h"
+
+namespace rocksdb {
+class Env;
+}
+
+namespace rutile::cmd {
+
+// What a node needs to wait for disk space before it opens.
+struct SpaceWait {
+  FileSystem& files;  // The data directory.
+  const ServerOptions& options;
+  std::string engine_directory;
+  rocksdb::Env* engine_env;  // As in engine::RocksOptions.
+  Logger& logger;
+  std::function<bool(Duration)> pause;  // As in Server::Process.
+};
+
+// Calls `open` until it no longer fails for lack of space, so that a node that died beside a full
+// disk comes back by itself. Between attempts it removes the files that a stopped node does not
+// need.
+Status OpenWhenThereIsSpace(const SpaceWait& wait, const std::function<Status()>& open);
+
+}  // namespace rutile::cmd

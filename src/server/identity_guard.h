@@ -1,0 +1,82 @@
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <set>
+
+#include "base/diagnostics/log.h"
+#include "base/mutex.h"
+#include "base/status.h"
+#include "env/posix/thread_executor.h"
+#include "node/bootstrap/cluster_conflicts.h"
+#include "node/bootstrap/run_registry.h"
+#include "node/node.h"
+#include "rpc/peer/peer_transport.h"
+#include "rpc/services/methods.h"
+#include "server/bootstrap/identify_client.h"
+#include "server/bootstrap/own_cluster.h"
+#include "server/server_options.h"
+
+namespace rutile::cmd {
+
+// Guards the identity of a running node; docs/design/identity.md.
+//
+// It keeps the node's run history on disk and has the peer transport exchange it. When another node
+// refuses this one's messages, it asks that node who it is: a node of another cluster is reported
+// as a conflict, and one that has seen a later state of this store ends the process. It also
+// answers the same question from others.
+//
+// Disk writes and questions run on a thread of its own. It must outlive the transport.
+class IdentityGuard {
+ public:
+  // `on_stale_copy` runs on the guard's thread, and must end the process.
+  static Result<std::unique_ptr<IdentityGuard>> Open(
+      const ClusterFinder& finder, const ServerOptions& options, const node::Identity& identity,
+      std::function<void(const Status&)> on_stale_copy);
+
+  void Configure(rpc::PeerTransportOptions* transport);
+  // Begins a run. Call it after the node has been opened, and before it is started.
+  void Start(node::Node& node);
+  // REQUIRES: Start() has been called.
+  void Register(rpc::Methods* methods);
+  // Saves the record a last time. Call it before the node stops. Idempotent.
+  void Stop();
+
+  // These two are safe from any thread. The run advances only while the log is written, so that an
+  // idle node leaves its disk alone.
+  void NoteLogWrite() { has_written_.store(true, std::memory_order_relaxed); }
+  bool has_random_id() const { return runs_.has_random_id(); }
+
+ private:
+  IdentityGuard(const ClusterFinder& finder, node::Identity identity, node::RunRecord record,
+                std::function<void(const Status&)> on_stale_copy);
+
+  void Tick();
+  void Save();
+  void AskSuspects();
+  void Describe(const IdentifyRequest& request, IdentifyResponse* response) const;
+  node::StoreUse UseOf(StoreId store, std::uint64_t directory) const;
+
+  const Clock& clock_;
+  Logger& logger_;
+  const node::Identity identity_;
+  const std::function<void(const Status&)> on_stale_copy_;
+  IdentifyResponse description_;  // The part of every answer that never changes.
+  node::Node* node_ = nullptr;
+  node::RunRegistry runs_;
+  node::ClusterConflicts conflicts_;
+  std::atomic<bool> has_written_ = false;
+
+  Mutex mutex_;
+  std::set<StoreId> suspects_ GUARDED_BY(mutex_);  // They have refused this node's messages.
+
+  // Only the executor uses these two while it runs.
+  IdentifyClient client_;
+  bool is_save_failing_ = false;
+  posix::ThreadExecutor executor_{"identity"};
+};
+
+}  // namespace rutile::cmd

@@ -1,0 +1,188 @@
+#include "server/node_settings.h"
+
+#include <algorithm>
+#include <cstdlib>
+#include <utility>
+
+#include "base/printable.h"
+#include "codec/crc32c.h"
+#include "codec/integers.h"
+#include "placement/change_setting.h"
+#include "proto/rutile/operator.pb.h"
+
+namespace rutile::cmd {
+namespace {
+
+// Values may be paths or lists of nodes.
+constexpr std::size_t kMaxShownBytes = 4096;
+constexpr char kSettingsFile[] = "SETTINGS";
+constexpr std::string_view kSettingsMagic = "rutile-settings 1\n";
+
+bool HasShownSecret(const rpc::Done& done) {
+  const std::shared_ptr<const rpc::Caller> caller = done.caller();
+  return caller != nullptr && rpc::Guard::IsNode(*caller);
+}
+
+// A reserve above the free space would stop all writes from the node's next start on.
+Status CheckDiskReserve(FileSystem& files, const std::string& value) {
+  const Result<std::uint64_t> free = files.FreeBytes();
+  if (!free.ok() || std::strtoull(value.c_str(), nullptr, 0) <= free.value()) return {};
+  return Status(Code::kInvalidArgument, "--disk-reserve-bytes " + value + ": the disk has only " +
+                                            std::to_string(free.value()) +
+                                            " bytes free, so the node would refuse all writes");
+}
+
+}  // namespace
+
+Result<placement::Settings> LoadClusterSettings(FileSystem& files) {
+  if (!files.Exists(kSettingsFile)) return placement::Settings();
+  RUTILE_ASSIGN_OR_RETURN(const std::string bytes, files.ReadAll(kSettingsFile));
+  codec::Reader reader(bytes);
+  const bool has_magic = reader.Raw(kSettingsMagic.size()) == kSettingsMagic;
+  const std::uint32_t checksum = reader.Fixed32();
+  if (has_magic && reader.ok() && checksum == codec::Crc32c(reader.rest())) {
+    return placement::DecodeSettings(reader.rest());
+  }
+  return Status(Code::kCorruption, std::string(kSettingsFile) +
+                                       " in the data directory does not verify; remove it, and the "
+                                       "node gets it from the cluster again");
+}
+
+Result<std::unique_ptr<NodeSettings>> NodeSettings::Open(Parts parts) {
+  std::unique_ptr<NodeSettings> settings(new NodeSettings(std::move(parts)));
+  RUTILE_ASSIGN_OR_RETURN(settings->heard_, LoadClusterSettings(settings->parts_.files));
+  RUTILE_ASSIGN_OR_RETURN(const ResolvedSettings resolved,
+                          Resolve(settings->parts_.given, settings->heard_));
+  settings->in_force_ = settings->wanted_ = resolved.all;
+  settings->SetWarnings(resolved.warnings);
+  RUTILE_RETURN_IF_ERROR(settings->SetUsers());
+  return settings;
+}
+
+Status NodeSettings::SetUsers() {
+  RUTILE_ASSIGN_OR_RETURN(access::Policy policy,
+                          access::Policy::Decode(heard_.Find(access::kPolicySetting).value_or("")));
+  parts_.guard.SetPolicy(std::move(policy));
+  return {};
+}
+
+std::vector<std::string> NodeSettings::warnings() const {
+  MutexLock lock(mutex_);
+  return warnings_;
+}
+
+void NodeSettings::SetWarnings(const std::vector<std::string>& warnings) {
+  std::vector<std::string> before;
+  {
+    MutexLock lock(mutex_);
+    before = std::exchange(warnings_, warnings);
+  }
+  for (const std::string& warning : warnings) {
+    if (std::ranges::count(before, warning) == 0) RUTILE_LOG(parts_.logger, kWarn, warning);
+  }
+}
+
+void NodeSettings::Take(const placement::Settings& settings) {
+  if (settings.revision > heard_.revision) Adopt(settings);
+  if (!is_saved_) Save();
+}
+
+void NodeSettings::Save() {
+  const std::string body = placement::EncodeSettings(heard_);
+  std::string bytes(kSettingsMagic);
+  codec::PutFixed32(&bytes, codec::Crc32c(body));
+  const Status saved = WriteFileAtomically(parts_.files, ".", kSettingsFile, bytes + body);
+  if (std::exchange(is_saved_, saved.ok()) && !saved.ok()) {
+    RUTILE_LOG(parts_.logger, kWarn, "the cluster's settings are not written down yet",
+               {"error", saved.ToString()});
+  }
+}
+
+void NodeSettings::Adopt(const placement::Settings& settings) {
+  heard_ = settings;
+  Save();
+  const Status users = SetUsers();
+  const Result<ResolvedSettings> resolved = users.ok() ? Resolve(parts_.given, heard_) : users;
+  if (!resolved.ok()) {
+    const std::string error = Printable(resolved.status().message(), kMaxShownBytes);
+    RUTILE_LOG(parts_.logger, kError, "the node cannot take over the cluster's settings",
+               {"error", error});
+    MutexLock lock(mutex_);
+    warnings_ = {"the cluster's settings are not applied: " + error};
+    return;
+  }
+  SetWarnings(resolved.value().warnings);
+  wanted_ = resolved.value().all;
+  for (std::size_t i = 0; i < wanted_.size(); ++i) {
+    const bool changes = wanted_[i].value != in_force_[i].value;
+    if (changes && ReachOf(wanted_[i].name) != SettingReach::kLive) continue;
+    in_force_[i] = wanted_[i];
+    if (!changes) continue;
+    RUTILE_LOG(parts_.logger, kInfo, "a setting has changed", {"name", wanted_[i].name},
+               {"value", wanted_[i].value});
+  }
+  parts_.apply(resolved.value().server);
+}
+
+Status NodeSettings::Check(const SetSettingRequest& request, const placement::Settings& settings,
+                           bool has_secret) const {
+  const std::string& name = request.name();
+  if (!request.has_value()) return CheckUnset(settings, name);
+  RUTILE_RETURN_IF_ERROR(CheckSet(parts_.given, settings, name, request.value()));
+  if (name == "disk-reserve-bytes") return CheckDiskReserve(parts_.files, request.value());
+  if (name != "access-control" || request.value() != "on" || has_secret) return {};
+  // Nodes with different secrets would shut each other out, and nobody could take it back.
+  return Status(
+      Code::kInvalidArgument,
+      "to turn access control on, show the secret that all nodes have, with --token-file");
+}
+
+void NodeSettings::Describe(GetSettingsResponse* response) const {
+  std::string joined;
+  for (const std::string& warning : warnings()) joined += (joined.empty() ? "" : "; ") + warning;
+  response->set_error(joined);
+  for (std::size_t i = 0; i < in_force_.size(); ++i) {
+    NodeSetting& out = *response->add_settings();
+    out.set_name(in_force_[i].name);
+    out.set_value(Printable(in_force_[i].value, kMaxShownBytes));
+    out.set_origin(in_force_[i].origin);
+    if (wanted_[i].value != in_force_[i].value) out.set_next_value(wanted_[i].value);
+  }
+}
+
+void NodeSettings::Register(placement::Placement& placement, rpc::Methods* methods) {
+  using View = Result<std::shared_ptr<const placement::State>>;
+  methods->Handle<GetSettingsRequest, GetSettingsResponse>(
+      "/rutile.Operator/GetSettings",
+      [this, &placement](const auto& /*request*/, GetSettingsResponse* response, rpc::Done done) {
+        placement.CurrentView([this, response, done = std::move(done)](const View& view) mutable {
+          parts_.executor.Post([this, response, view, done = std::move(done)]() mutable {
+            // Without a leader of placement it says what it has. With one, that is right even after
+            // a recovery has taken the revision back.
+            if (view.ok() && *view.value()->settings != heard_) Adopt(*view.value()->settings);
+            Describe(response);
+            done();
+          });
+        });
+      });
+  methods->Handle<SetSettingRequest, OperatorDone>(
+      "/rutile.Operator/CheckSetting",
+      [this](const SetSettingRequest& request, OperatorDone* /*response*/, rpc::Done done) {
+        parts_.executor.Post([this, &request, done = std::move(done)]() mutable {
+          done(Check(request, heard_, HasShownSecret(done)));
+        });
+      });
+  methods->Handle<SetSettingRequest, OperatorDone>(
+      "/rutile.Operator/SetSetting",
+      [this, &placement](const SetSettingRequest& request, OperatorDone*, rpc::Done done) {
+        const auto change =
+            [this, request, has_secret = HasShownSecret(done)](
+                const placement::Settings& now) -> Result<std::optional<std::string>> {
+          RUTILE_RETURN_IF_ERROR(Check(request, now, has_secret));
+          return request.has_value() ? std::optional(request.value()) : std::nullopt;
+        };
+        placement::ChangeSetting(placement, NameInCluster(request.name()), change, std::move(done));
+      });
+}
+
+}  // namespace rutile::cmd

@@ -1,0 +1,63 @@
+#pragma once
+
+#include <cstddef>
+#include <functional>
+#include <memory>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "base/diagnostics/log.h"
+#include "base/ids.h"
+#include "base/time.h"
+#include "client/channel.h"
+#include "env/env.h"
+#include "placement/placement.h"
+#include "proto/rutile/node.pb.h"
+
+namespace rutile::cmd {
+
+// Finds nodes that have changed their addresses, without needing a quorum.
+//
+// While a node is silent, the finder sends a member query to the addresses from the command line,
+// to those of silent nodes, and to a few live nodes. A node is believed only about its own address.
+// What it says about others is a hint, which is queried in the next round. So it is enough that the
+// nodes can be connected through the addresses that any of them were given.
+//
+// Not thread-safe: after Start() it runs on the executor.
+class PeerFinder {
+ public:
+  struct Parts {
+    placement::Placement& placement;
+    JoinRequest query;  // See NewMemberQuery().
+    std::set<std::string> seeds;
+    client::Connect connect;
+    std::function<void()> on_removed;  // Runs at most once, if a peer says this node was removed.
+    Executor& executor;
+    const Clock& clock;
+    Logger& logger;
+  };
+  // The references outlive the finder, and the executor stops before it is destroyed.
+  explicit PeerFinder(Parts parts);
+
+  void Start();
+
+ private:
+  struct Inbox;
+
+  void Poll();
+  void StartRound(const std::vector<placement::StoreStatus>& stores);
+  void TakeAnswer(const JoinResponse& answer, const std::vector<placement::StoreStatus>& stores);
+
+  const Parts parts_;
+  std::shared_ptr<Inbox> inbox_;  // Holds the answers of the current round.
+  std::vector<std::unique_ptr<client::Channel>> channels_;
+  std::set<std::string> asked_;  // The addresses of the current round.
+  std::set<std::string> hints_;  // Addresses for the next round.
+  Instant next_round_ = {};
+  Duration backoff_ = {};
+  std::size_t rounds_ = 0;
+  bool is_removed_ = false;
+};
+
+}  // namespace rutile::cmd

@@ -1,0 +1,317 @@
+// Regions that split, in three stores.
+
+#include "store/admin/split.h"
+
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <set>
+#include <string>
+#include <utility>
+#include <variant>
+
+#include "codec/keys.h"
+#include "store/testing/simulated_stores.h"
+
+namespace rutile::store {
+namespace {
+
+const Region kWhole{.id = RegionId(7),
+                    .start_key = "b",
+                    .end_key = "y",
+                    .epoch = {.conf_version = 3, .version = 5},
+                    .peers = {{PeerId(70), StoreId(1)}, {PeerId(71), StoreId(2)}},
+                    .last_peer = PeerId(75)};
+
+TEST(SplitCommandTest, HasGoldenBytes) {
+  const SplitCommand split = PlanSplit(kWhole, {"m"}, 1000).value();
+  EXPECT_EQ(EncodeSplit(split),
+            std::string("\x02\x03\x05\x01\x01m\xE8\x07\x02\xE9\x07\xEA\x07", 13));
+  EXPECT_TRUE(IsSplit(EncodeSplit(split)));
+  EXPECT_FALSE(IsSplit(EncodeCommand({})));
+  EXPECT_FALSE(IsSplit(""));
+  EXPECT_FALSE(DecodeSplit(EncodeSplit(split) + "x").ok());
+  EXPECT_FALSE(DecodeSplit("\x02\x03").ok());
+}
+
+TEST(SplitCommandTest, MakesPartsOfTheWhole) {
+  const SplitCommand split = PlanSplit(kWhole, {"m", "p"}, 1000).value();
+  const std::vector<Region> parts = PartsOf(kWhole, DecodeSplit(EncodeSplit(split)).value());
+  ASSERT_EQ(parts.size(), 3u);
+  const RegionEpoch epoch{.conf_version = 3, .version = 7};
+  EXPECT_EQ(parts[0], (Region{.id = RegionId(1000),
+                              .start_key = "b",
+                              .end_key = "m",
+                              .epoch = epoch,
+                              .peers = {{PeerId(1001), StoreId(1)}, {PeerId(1002), StoreId(2)}}}));
+  EXPECT_EQ(parts[1], (Region{.id = RegionId(1003),
+                              .start_key = "m",
+                              .end_key = "p",
+                              .epoch = epoch,
+                              .peers = {{PeerId(1004), StoreId(1)}, {PeerId(1005), StoreId(2)}}}));
+  Region last = kWhole;
+  last.start_key = "p";
+  last.epoch = epoch;
+  EXPECT_EQ(parts[2], last);
+  EXPECT_EQ(IdsForSplit(kWhole, 2), 6u);
+}
+
+TEST(SplitCommandTest, TakesKeysWithinTheRegionInOrder) {
+  for (const std::vector<std::string>& keys : std::vector<std::vector<std::string>>{
+           {}, {""}, {"a"}, {"b"}, {"y"}, {"z"}, {"m", "m"}, {"p", "m"}, {"m", "y"}}) {
+    EXPECT_EQ(PlanSplit(kWhole, keys, 1).status().code(), Code::kFailedPrecondition);
+  }
+}
+
+class Split : public testing::SimulatedStores {
+ protected:
+  static std::string Key(const std::string& suffix) { return KeyOf(0) + suffix; }
+  static std::string Number(int number) { return KeyOf(static_cast<std::uint64_t>(number)); }
+
+  // Asks store `i` to cut the region that began as number 0.
+  SplitOutcome TrySplit(std::size_t i, const std::vector<std::string>& suffixes,
+                        RegionId region = RegionOf(0)) {
+    std::optional<SplitOutcome> ending;
+    AskForSplit(i, suffixes, &ending, region);
+    EXPECT_TRUE(world_.RunUntil([&] { return ending.has_value(); }, Seconds(20)));
+    return ending ? std::move(*ending) : SplitOutcome();
+  }
+  void AskForSplit(std::size_t i, const std::vector<std::string>& suffixes,
+                   std::optional<SplitOutcome>* ending, RegionId region = RegionOf(0)) {
+    SplitRequest request{.first_id = next_id_, .ids = 1000};
+    next_id_ += 1000;
+    for (const std::string& suffix : suffixes) request.keys.push_back(Key(suffix));
+    request.done = [ending](SplitOutcome outcome) { *ending = std::move(outcome); };
+    store(i).Split({.region = region}, std::move(request));
+  }
+  std::vector<Region> SplitAt(const std::vector<std::string>& suffixes) {
+    for (int attempt = 0; attempt < 100; ++attempt) {
+      SplitOutcome ending = TrySplit(AwaitLeaderOf(0), suffixes);
+      if (auto* parts = std::get_if<std::vector<Region>>(&ending)) return std::move(*parts);
+      world_.RunFor(Milliseconds(100));
+    }
+    ADD_FAILURE() << "it is not split";
+    return {};
+  }
+
+  std::optional<std::size_t> LeaderOfRegion(RegionId region) {
+    std::optional<std::size_t> leader;
+    Term term;
+    for (std::size_t i = 0; i < kStores; ++i) {
+      if (processes_[i].store == nullptr) continue;
+      const std::optional<GateState> gate = store(i).Gate(region);
+      if (!gate || !gate->is_leader || gate->term <= term) continue;
+      leader = i;
+      term = gate->term;
+    }
+    return leader;
+  }
+  std::optional<WriteOutcome> PutIn(const Region& region, const std::string& suffix,
+                                    Duration patience = Seconds(20)) {
+    std::optional<WriteOutcome> outcome;
+    const auto leader = LeaderOfRegion(region.id);
+    if (!leader) return outcome;
+    Command command;
+    command.mutations.push_back({.kind = Mutation::Kind::kPut, .key = Key(suffix), .value = "v"});
+    store(*leader).Write({.region = region.id, .epoch = region.epoch}, std::move(command),
+                         [&](WriteOutcome found) { outcome = std::move(found); });
+    world_.RunUntil([&] { return outcome.has_value(); }, patience);
+    return outcome;
+  }
+  // Tries until it is taken.
+  void MustPut(const Region& region, const std::string& suffix) {
+    const auto is_put = [&] {
+      const auto outcome = PutIn(region, suffix);
+      return outcome && std::holds_alternative<CommandResult>(*outcome);
+    };
+    for (int attempt = 0; attempt < 100; ++attempt) {
+      if (is_put()) return;
+      world_.RunFor(Milliseconds(100));
+    }
+    ADD_FAILURE() << suffix << " is not written to " << ToString(region);
+  }
+
+  // Whether all stores have these regions as they are, and nothing else.
+  bool Have(const std::vector<Region>& parts) {
+    for (std::size_t i = 0; i < kStores; ++i) {
+      if (processes_[i].store == nullptr) continue;
+      const std::vector<GateState> gates = store(i).Gates();
+      if (gates.size() != parts.size()) return false;
+      for (const Region& part : parts) {
+        const auto gate = store(i).Gate(part.id);
+        if (!gate || *gate->region != part) return false;
+      }
+    }
+    return true;
+  }
+  bool WillHave(const std::vector<Region>& parts, Duration patience = Seconds(60)) {
+    return world_.RunUntil([&] { return Have(parts); }, patience);
+  }
+  std::set<std::string> KeysOn(std::size_t i) {
+    std::set<std::string> keys;
+    const auto snapshot = processes_[i].engine->GetSnapshot();
+    const auto iterator = snapshot->NewIterator(engine::Family::kDefault, {});
+    for (iterator->Seek(""); iterator->Valid(); iterator->Next()) {
+      keys.insert(std::string(codec::UserKey(iterator->key())).substr(KeyOf(0).size()));
+    }
+    return keys;
+  }
+  // Whether nobody has needed a snapshot: then logs begin where those of others do.
+  void ExpectNoSnapshots() {
+    for (std::size_t i = 0; i < kStores; ++i) {
+      for (const ReplicaStatus& replica : Replicas(i)) {
+        EXPECT_EQ(replica.base, kFirstOfGroup.index) << i << " " << ToString(replica.region);
+      }
+    }
+  }
+
+  std::uint64_t next_id_ = 1000;
+};
+
+TEST_F(Split, PartsAreLedAtOnceFromWhereTheWholeWas) {
+  Begin(1);
+  const std::size_t leader = AwaitLeaderOf(0);
+  for (const char* suffix : {"a", "c", "e"}) MustPut(regions_[0], suffix);
+  const std::vector<Region> parts = SplitAt({"b", "d"});
+  ASSERT_EQ(parts.size(), 3u);
+  const Duration applied = world_.Now();
+  const auto all_led = [&] {
+    return std::ranges::all_of(parts, [&](const Region& part) {
+      return LeaderOfRegion(part.id) == std::optional(leader);
+    });
+  };
+  EXPECT_TRUE(world_.RunUntil(all_led, Milliseconds(100)));
+  for (const Region& part : parts) {
+    const std::string key = part.end_key == Key("b")   ? "a2"
+                            : part.end_key == Key("d") ? "c2"
+                                                       : "e2";
+    const auto outcome = PutIn(part, key, Milliseconds(100));
+    EXPECT_TRUE(outcome && std::holds_alternative<CommandResult>(*outcome)) << ToString(part);
+  }
+  EXPECT_LT(world_.Now() - applied, Milliseconds(200));
+  EXPECT_TRUE(WillHave(parts));
+  world_.RunFor(Seconds(2));
+  for (std::size_t i = 0; i < kStores; ++i) {
+    EXPECT_EQ(KeysOn(i), (std::set<std::string>{"a", "a2", "c", "c2", "e", "e2"})) << i;
+  }
+  ExpectNoSnapshots();
+}
+
+TEST_F(Split, WhoKnowsTheWholeIsToldOfAllParts) {
+  Begin(1);
+  AwaitLeaderOf(0);
+  const std::vector<Region> parts = SplitAt({"b", "d"});
+  world_.RunFor(Seconds(1));
+  const auto outcome = PutIn(regions_[0], "a");
+  ASSERT_TRUE(outcome);
+  const auto* error = std::get_if<RegionError>(&*outcome);
+  ASSERT_NE(error, nullptr);
+  const auto* changed = std::get_if<EpochNotMatch>(error);
+  ASSERT_NE(changed, nullptr) << ToString(*error);
+  EXPECT_EQ(changed->current.size(), 3u);
+  for (const Region& part : parts) {
+    EXPECT_EQ(std::ranges::count(changed->current, part), 1) << ToString(part);
+  }
+}
+
+TEST_F(Split, WhatMakesNoSenseIsRefused) {
+  Begin(1);
+  const std::size_t leader = AwaitLeaderOf(0);
+  for (const std::vector<std::string>& keys :
+       std::vector<std::vector<std::string>>{{}, {""}, {"b", "b"}, {"d", "b"}}) {
+    const SplitOutcome ending = TrySplit(leader, keys);
+    const auto* status = std::get_if<Status>(&ending);
+    ASSERT_NE(status, nullptr);
+    EXPECT_EQ(status->code(), Code::kFailedPrecondition) << status->ToString();
+  }
+  const SplitOutcome elsewhere = TrySplit((leader + 1) % kStores, {"b"});
+  ASSERT_TRUE(std::holds_alternative<RegionError>(elsewhere));
+  EXPECT_TRUE(std::holds_alternative<NotLeader>(std::get<RegionError>(elsewhere)));
+  std::optional<SplitOutcome> stale;
+  SplitRequest request{.keys = {Key("b")}, .first_id = 500, .ids = 100};
+  request.done = [&](SplitOutcome outcome) { stale = std::move(outcome); };
+  store(leader).Split({.region = RegionOf(0), .epoch = RegionEpoch{1, 9}}, std::move(request));
+  ASSERT_TRUE(world_.RunUntil([&] { return stale.has_value(); }, Seconds(5)));
+  ASSERT_TRUE(std::holds_alternative<RegionError>(*stale));
+  EXPECT_TRUE(std::holds_alternative<EpochNotMatch>(std::get<RegionError>(*stale)));
+  EXPECT_TRUE(Have({*store(leader).Gate(RegionOf(0))->region})) << "nothing has happened";
+}
+
+TEST_F(Split, OfTwoAtOnceOneWins) {
+  Begin(1);
+  const std::size_t leader = AwaitLeaderOf(0);
+  std::optional<SplitOutcome> first, second;
+  AskForSplit(leader, {"b"}, &first);
+  AskForSplit(leader, {"c"}, &second);
+  ASSERT_TRUE(world_.RunUntil([&] { return first && second; }, Seconds(20)));
+  EXPECT_TRUE(std::holds_alternative<std::vector<Region>>(*first));
+  const auto* status = std::get_if<Status>(&*second);
+  ASSERT_NE(status, nullptr);
+  EXPECT_EQ(status->code(), Code::kUnavailable);
+}
+
+// Whoever was away replays the splits, and gets no data twice.
+TEST_F(Split, AMemberThatLagsNeedsNoSnapshot) {
+  Begin(1);
+  const std::size_t leader = AwaitLeaderOf(0);
+  const std::size_t late = (leader + 1) % kStores;
+  MustPut(regions_[0], "a");
+  Kill(late);
+  std::vector<Region> parts;
+  for (int i = 0; i < 20; ++i) {
+    const std::vector<Region> two = SplitAt({Number(i + 1)});
+    ASSERT_EQ(two.size(), 2u);
+    if (!parts.empty()) parts.pop_back();
+    parts.insert(parts.end(), two.begin(), two.end());
+    // What is written to a part is not lost on who does not have it yet.
+    MustPut(two[0], Number(i) + "x");
+  }
+  Start(late);
+  EXPECT_TRUE(WillHave(parts));
+  world_.RunFor(Seconds(5));
+  EXPECT_EQ(KeysOn(late), KeysOn(leader));
+  ExpectNoSnapshots();
+}
+
+// Its engine is back before the split then, and the log of a part is not.
+TEST_F(Split, ACrashAtAnyMomentLosesNoPart) {
+  Begin(1);
+  std::vector<Region> parts = {regions_[0]};
+  std::set<std::string> written;
+  for (int round = 0; round < 30; ++round) {
+    const std::string number = Number(round + 1);
+    std::optional<SplitOutcome> ending;
+    AskForSplit(AwaitLeaderOf(0), {number}, &ending);
+    world_.RunFor(Microseconds(200 * round));
+    const bool all = round % 3 == 0;
+    const std::size_t one = static_cast<std::size_t>(round) % kStores;
+    for (std::size_t i = 0; i < kStores; ++i) {
+      if (all || i == one) Kill(i);
+    }
+    for (std::size_t i = 0; i < kStores; ++i) {
+      if (all || i == one) Start(i);
+    }
+    AwaitLeaderOf(0);
+    world_.RunFor(Seconds(3));
+    const Region left = *store(*LeaderOf(0)).Gate(RegionOf(0))->region;
+    if (left.start_key == Key(number)) {
+      // The new one is the one whose keys end there.
+      Region part;
+      for (const GateState& gate : store(*LeaderOf(0)).Gates()) {
+        if (gate.region->end_key == left.start_key) part = *gate.region;
+      }
+      ASSERT_FALSE(part.IsWaiting()) << round;
+      parts.back() = part;
+      parts.push_back(left);
+      MustPut(part, Number(round) + "x");
+      written.insert(Number(round) + "x");
+    }
+    ASSERT_TRUE(WillHave(parts)) << round;
+  }
+  EXPECT_GT(parts.size(), 10u);
+  world_.RunFor(Seconds(5));
+  for (std::size_t i = 0; i < kStores; ++i) EXPECT_EQ(KeysOn(i), written) << i;
+}
+
+}  // namespace
+}  // namespace rutile::store

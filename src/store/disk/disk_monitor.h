@@ -1,0 +1,74 @@
+#pragma once
+
+#include <atomic>
+#include <functional>
+#include <memory>
+#include <string>
+
+#include "base/diagnostics/log.h"
+#include "base/mutex.h"
+#include "base/time.h"
+#include "env/env.h"
+#include "store/disk/disk_condition.h"
+#include "store/disk/disk_guard.h"
+#include "store/disk/stall_detector.h"
+#include "store/store_deps.h"
+#include "wal/log_streams.h"
+
+namespace rutile::store {
+
+// Determines the condition of a store's disk.
+//
+// The disk executor reads the free space and writes a small probe file, so that a stall shows on an
+// idle store too. Both can block. The verdict is formed on the control executor, which only watches
+// the others, so it arrives however long the disk hangs.
+//
+// Thread-safe, except where a method says otherwise.
+class DiskMonitor {
+ public:
+  static constexpr char kProbeFile[] = "PROBE";
+  // How long the log, apply or the probe may be blocked before the disk counts as stalled.
+  static constexpr Duration kStallTime = Seconds(5);
+
+  struct Stall {
+    std::string activity = {};  // What blocked first; empty if the disk is not stalled.
+    Duration duration = {};
+  };
+
+  // The references outlive the monitor. `on_change` runs on the control executor after condition()
+  // has changed.
+  DiskMonitor(const ReplicaOptions& options, const StoreParts& parts, const wal::LogStreams& logs,
+              DiskGuard& guard, std::function<void()> on_change);
+
+  // Takes the first measurement. Blocking; call it once, before Start().
+  void Open();
+  void Start();
+  // Reads the free space again without waiting for the next regular measurement.
+  void MeasureSoon();
+
+  DiskCondition condition() const { return condition_.load(std::memory_order_relaxed); }
+  Stall stall() const;
+
+ private:
+  // These run on the disk executor.
+  void MeasureRegularly();
+  void MeasureSpace();
+  void LogSpace() const;
+  void WriteProbe();
+  // These run on the control executor.
+  void CheckRegularly();
+  void UpdateCondition();
+  DiskCondition ComputeCondition() const;
+
+  const StoreParts& parts_;
+  const wal::LogStreams& logs_;
+  DiskGuard& guard_;
+  const std::function<void()> on_change_;
+  std::unique_ptr<File> probe_;  // Used on the disk executor.
+  StallDetector detector_;       // Used on the control executor.
+  std::atomic<DiskCondition> condition_ = DiskCondition::kHealthy;
+  mutable Mutex mutex_;
+  Stall stall_ GUARDED_BY(mutex_);
+};
+
+}  // namespace rutile::store

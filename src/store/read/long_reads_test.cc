@@ -1,0 +1,233 @@
+// Reads that take more than one turn, over stores of a simulated world.
+
+#include "store/read/long_reads.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <variant>
+#include <vector>
+
+#include "base/diagnostics/buggify.h"
+#include "kv/testing/raw_stores.h"
+#include "kv/testing/txn_stores.h"
+
+namespace rutile::store {
+namespace {
+
+using ::testing::ElementsAre;
+using ::testing::HasSubstr;
+using ::testing::SizeIs;
+
+using PairList = std::vector<kv::KeyValue>;
+
+class LongReadsTest : public kv::testing::RawStores {
+ protected:
+  static constexpr std::size_t kKeys = 50;
+
+  void SetUp() override {
+    long_reads_.turn = {.records = 10, .bytes = std::size_t{1} << 20};
+    Prepare();
+  }
+  // With long_reads_ as they are.
+  void Prepare() {
+    RawStores::SetUp();
+    if (IsSkipped()) return;
+    std::vector<kv::RawPair> pairs;
+    for (std::size_t i = 0; i < kKeys; ++i) pairs.push_back({Key(i), std::string(100, 'v')});
+    EXPECT_EQ("none", ErrorOf(RawStores::Put(std::move(pairs))));
+  }
+  static std::string Key(std::size_t i) { return KeyOf(i); }
+
+  std::shared_ptr<Answer<kv::RawChecksum>> Checksum(const RequestHeader& header = Header()) {
+    auto answer = std::make_shared<Answer<kv::RawChecksum>>();
+    raw().Checksum(header, {{"", ""}}, Into(answer));
+    return answer;
+  }
+};
+
+TEST_F(LongReadsTest, AShortReadIsAnsweredDuringTheCall) {
+  EXPECT_TRUE(Scan({{Key(3), ""}}, {.limit = 2})->reply.has_value());
+  const auto answer = std::make_shared<Answer<std::optional<std::string>>>();
+  raw().Get(Header(), Key(3), Into(answer));
+  EXPECT_TRUE(answer->reply.has_value());
+}
+
+TEST_F(LongReadsTest, ALongOneGoesOnElsewhereOnTheSameData) {
+  const auto all = Scan({{"", ""}}, {.limit = 1000});
+  EXPECT_FALSE(all->reply.has_value());
+  MustPut(Key(kKeys - 1), "later");
+  const auto pairs = std::get<PairList>(Await(all));
+  ASSERT_THAT(pairs, SizeIs(kKeys));
+  for (std::size_t i = 0; i < kKeys; ++i) {
+    EXPECT_EQ(Key(i), pairs[i].key);
+    EXPECT_EQ(std::string(100, 'v'), pairs[i].value);
+  }
+}
+
+TEST_F(LongReadsTest, BytesEndATurnToo) {
+  MustPut("a", std::string(std::size_t{1} << 20, 'v'));
+  MustPut("b", "v");
+  const auto two = Scan({{"a", ""}}, {.limit = 2});
+  EXPECT_FALSE(two->reply.has_value());
+  EXPECT_THAT(std::get<PairList>(Await(two)), SizeIs(2));
+}
+
+TEST_F(LongReadsTest, TheyTakeTurns) {
+  const auto longest = Checksum();
+  const auto shorter = Scan({{"", ""}}, {.limit = 15});
+  EXPECT_FALSE(longest->reply.has_value());
+  EXPECT_THAT(std::get<PairList>(Await(shorter)), SizeIs(15));
+  EXPECT_FALSE(longest->reply.has_value()) << "it began earlier, and has more to do";
+  EXPECT_EQ(kKeys, std::get<kv::RawChecksum>(Await(longest)).pairs);
+}
+
+TEST_F(LongReadsTest, ATimeLimitEndsThemBetweenTurns) {
+  RequestHeader header = Header();
+  header.time_limit = Duration(1);
+  EXPECT_EQ("server is busy: deadline is exceeded", ErrorOf(Await(Checksum(header))));
+  header.time_limit = Seconds(10);
+  EXPECT_EQ("none", ErrorOf(Await(Checksum(header))));
+}
+
+TEST_F(LongReadsTest, WhatAStoppedStoreHasNotReadIsNotAnswered) {
+  const auto all = Checksum();
+  EXPECT_EQ(2, all.use_count()) << "the read has it";
+  Kill(leader_);
+  EXPECT_EQ(1, all.use_count());
+  EXPECT_FALSE(all->reply.has_value());
+}
+
+class FewLongReads : public LongReadsTest {
+ protected:
+  void SetUp() override {
+    long_reads_ = {.turn = {.records = 10, .bytes = std::size_t{1} << 20},
+                   .max_reads = 2,
+                   .max_answer_bytes = 6000,
+                   .max_bytes = 6000};
+    Prepare();
+  }
+};
+
+TEST_F(FewLongReads, MoreAreRefusedUntilOneHasEnded) {
+  const auto first = Checksum();
+  const auto second = Checksum();
+  EXPECT_EQ("server is busy: there are 2 long reads under way", ErrorOf(Await(Checksum())));
+  EXPECT_EQ("none", ErrorOf(Await(first)));
+  EXPECT_EQ("none", ErrorOf(Await(second)));
+  EXPECT_EQ("none", ErrorOf(Await(Checksum())));
+}
+
+TEST_F(FewLongReads, AnAnswerThatIsTooLargeIsRefusedForGood) {
+  EXPECT_THAT(ErrorOf(Await(Scan({{"", ""}}, {.limit = 1000}))),
+              HasSubstr("the answer is too large: it has more than 6000 bytes"));
+  EXPECT_THAT(std::get<PairList>(Await(Scan({{"", ""}}, {.limit = 1000, .key_only = true}))),
+              SizeIs(kKeys));
+}
+
+TEST_F(FewLongReads, AnswersShareTheirMemory) {
+  const auto first = Scan({{"", ""}}, {.limit = 30});
+  const auto second = Scan({{"", ""}}, {.limit = 30});
+  std::vector<std::string> errors = {ErrorOf(Await(first)), ErrorOf(Await(second))};
+  std::sort(errors.begin(), errors.end());
+  EXPECT_THAT(errors, ElementsAre("none", HasSubstr("server is busy: the answers of long reads")));
+  EXPECT_THAT(std::get<PairList>(Await(Scan({{"", ""}}, {.limit = 30}))), SizeIs(30));
+}
+
+// However short the turns are, and whatever else may come in between, the answers are the same.
+constexpr std::size_t kAnything = 0;
+
+class TurnsOfAnyLength : public kv::testing::RawStores,
+                         public ::testing::WithParamInterface<std::size_t> {
+ protected:
+  void SetUp() override {
+    long_reads_.turn.records = GetParam() == kAnything ? 3 : GetParam();
+    RawStores::SetUp();
+  }
+  std::vector<std::string> ShowScan(std::vector<kv::RawRange> ranges, kv::RawScanOptions options) {
+    return Show(Await(Scan(std::move(ranges), options)));
+  }
+};
+
+TEST_P(TurnsOfAnyLength, RawReadsAnswerTheSame) {
+  for (const char* key : {"a", "b", "c", "d", "e"}) MustPut(key, key);
+  MustPut("bb", "gone", 1);
+  const Buggify buggify(1, GetParam() == kAnything ? 100u : 0u);
+  clock(leader_).JumpWall(5000);
+  EXPECT_THAT(ShowScan({{"a", "d"}}, {.limit = 9}), ElementsAre("a=a", "b=b", "c=c"));
+  EXPECT_THAT(ShowScan({{"", "b"}}, {.limit = 2, .reverse = true}), ElementsAre("e=e", "d=d"));
+  EXPECT_THAT(ShowScan({{"b", "c"}, {"x", ""}, {"y", "z"}, {"a", ""}}, {.limit = 2}),
+              ElementsAre("b=b", "a=a", "b=b"));
+  EXPECT_THAT(ShowScan({{"a", ""}}, {.limit = 0}), ElementsAre());
+
+  const auto some = std::make_shared<Answer<PairList>>();
+  raw().BatchGet(Header(), {"d", "x", "bb", "a", "a"}, Into(some));
+  EXPECT_THAT(Show(Await(some)), ElementsAre("d=d", "a=a", "a=a"));
+
+  const auto sum = std::make_shared<Answer<kv::RawChecksum>>();
+  raw().Checksum(Header(), {{"a", "c"}, {"d", ""}}, Into(sum));
+  EXPECT_EQ(4u, std::get<kv::RawChecksum>(Await(sum)).pairs);
+  EXPECT_EQ(8u, std::get<kv::RawChecksum>(Await(sum)).bytes);
+}
+
+INSTANTIATE_TEST_SUITE_P(Records, TurnsOfAnyLength, ::testing::Values(kAnything, 1, 2, 3, 9, 1000));
+
+class TxnTurnsOfAnyLength : public kv::testing::TxnStores,
+                            public ::testing::WithParamInterface<std::size_t> {
+ protected:
+  void SetUp() override {
+    long_reads_.turn.records = GetParam() == kAnything ? 3 : GetParam();
+    TxnStores::SetUp();
+  }
+};
+
+TEST_P(TxnTurnsOfAnyLength, TransactionalReadsAnswerTheSame) {
+  // With this seed no request is refused, which nobody here would repeat.
+  const Buggify buggify(6, GetParam() == kAnything ? 100u : 0u);
+  Write({Key("a"), Key("b"), Key("c"), Key("d"), Key("e")}, "one");
+  Write({Key("b")}, "two");
+  Delete(Key("c"));
+  Delete(Key("d"));
+  const mvcc::Timestamp writer = Now();
+  Must(Await(&kv::TxnKv::Prewrite, Puts({Key("f"), Key("g"), Key("h")}, "x", writer)));
+
+  EXPECT_THAT(Show(Scan({.start = Key(""), .limit = 3})), ElementsAre("a=one", "b=two", "e=one"));
+  EXPECT_THAT(Show(Scan({.start = Key("f"), .limit = 4, .reverse = true})),
+              ElementsAre("e=one", "b=two", "a=one"));
+  EXPECT_THAT(Show(Scan({.start = Key("e"), .limit = 9})),
+              ElementsAre("e=one", "f locked", "g locked", "h locked"));
+
+  std::optional<kv::TxnReply<kv::TxnKv::Items>> some;
+  kv().BatchGet(Header(), {Key("e"), Key("c"), Key("g"), Key("a")}, {.at = Now()},
+                [&](kv::TxnReply<kv::TxnKv::Items> reply) { some = std::move(reply); });
+  EXPECT_TRUE(world_.RunUntil([&] { return some.has_value(); }, Seconds(10)));
+  EXPECT_THAT(Show(*some), ElementsAre("e=one", "g locked", "a=one"));
+
+  const auto locks = [&](mvcc::LockScan scan) {
+    std::vector<std::string> keys;
+    for (const auto& locked : Must(Await(&kv::TxnKv::ScanLocks, std::move(scan)))) {
+      keys.push_back(locked.key.substr(8));
+    }
+    return keys;
+  };
+  EXPECT_THAT(locks({.latest = Now()}), ElementsAre("f", "g", "h"));
+  EXPECT_THAT(locks({.latest = Now(), .limit = 2}), ElementsAre("f", "g"));
+  EXPECT_THAT(locks({.latest = Now(), .starts = {mvcc::Timestamp(7)}}), ElementsAre());
+
+  std::optional<kv::TxnReply<std::vector<kv::FlushedKey>>> flushed;
+  kv().GetFlushed(Header(), {Key("h"), Key("a"), Key("f")}, writer,
+                  [&](auto reply) { flushed = std::move(reply); });
+  EXPECT_TRUE(world_.RunUntil([&] { return flushed.has_value(); }, Seconds(10)));
+  EXPECT_THAT(Must(*std::move(flushed)), SizeIs(2));
+}
+
+INSTANTIATE_TEST_SUITE_P(Records, TxnTurnsOfAnyLength,
+                         ::testing::Values(kAnything, 1, 2, 3, 9, 1000));
+
+}  // namespace
+}  // namespace rutile::store

@@ -1,0 +1,253 @@
+#include "store/repair/damage_repair.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/diagnostics/probe.h"
+#include "codec/keys.h"
+
+namespace rutile::store {
+namespace {
+
+constexpr Duration kScrubInterval = Seconds(4);
+constexpr Duration kRepairRetryInterval = Milliseconds(200);
+// A damaged replica asks for a new confirmation every second.
+constexpr Duration kConfirmationLifetime = Seconds(5);
+
+// Converts an exclusive end among the engine's keys to one among users' keys.
+std::string UserEndOf(const std::string& end) {
+  return end >= codec::DataEndKey("") ? std::string() : std::string(codec::UserKey(end));
+}
+
+bool IsUserKey(const std::string& key) {
+  return key >= codec::DataKey("") && key < codec::DataEndKey("");
+}
+
+}  // namespace
+
+DamageRepair::DamageRepair(Parts parts) : parts_(std::move(parts)) {}
+
+void DamageRepair::Start() {
+  ReserveUnownedRanges();
+  parts_.executor.Post([this] { Scrub(); });
+}
+
+void DamageRepair::OnDefect(RegionId region) {
+  parts_.executor.Post([this, region] {
+    // The read that has failed tells the engine which SST to verify.
+    if (watched_.insert(region).second) FindDamage();
+    Advance();
+  });
+}
+
+void DamageRepair::OnIntactCopy(RegionId region) {
+  parts_.executor.Post([this, region] {
+    confirmed_[region] = parts_.clock.Now();
+    ScheduleAdvance();
+  });
+}
+
+void DamageRepair::Discard(RegionId region, std::vector<DataRange> ranges, Task done) {
+  // This write separates the snapshots that may read the replica from later ones.
+  engine::WriteBatch batch;
+  batch.Delete(engine::Family::kMeta, codec::AppliedKey(region));
+  if (Status status = parts_.engine.Write(batch); !status.ok()) return parts_.on_failure(status);
+  deletions_.push_back({.ranges = std::move(ranges),
+                        .since = parts_.engine.WrittenSequence(),
+                        .what = "the replica of region " + ToString(region) + " is being rebuilt",
+                        .done = std::move(done)});
+  if (Status status = RunDeletions(); !status.ok()) return parts_.on_failure(status);
+  ScheduleAdvance();
+}
+
+Status DamageRepair::Abandon(RegionId region, const std::vector<DataRange>& ranges) {
+  RUTILE_SOMETIMES(true, "store: damage is in the way of deleting a replica");
+  for (const DataRange& range : ranges) {
+    if (range.family == engine::Family::kMeta) {
+      RUTILE_RETURN_IF_ERROR(parts_.engine.Discard(range.family, range.begin, range.end));
+    } else {
+      RUTILE_RETURN_IF_ERROR(parts_.engine.MarkLost(
+          {range.family, range.begin, range.end,
+           "a damaged SST delays deleting the old data of region " + ToString(region)}));
+    }
+  }
+  return {};
+}
+
+std::vector<std::string> DamageRepair::Describe() const {
+  MutexLock lock(mutex_);
+  return lines_;
+}
+
+void DamageRepair::Scrub() {
+  parts_.executor.PostAfter(kScrubInterval, [this] { Scrub(); });
+  FindDamage();
+  Advance();
+}
+
+void DamageRepair::FindDamage() {
+  const std::vector<engine::Damage> known = std::exchange(ssts_, parts_.engine.FindDamage());
+  for (const engine::Damage& sst : ssts_) {
+    if (std::ranges::find(known, sst.what, &engine::Damage::what) != known.end()) continue;
+    RUTILE_LOG(parts_.logger, kError, "the disk has damaged data", {"what", sst.what},
+               {"do", "check the disk"});
+  }
+}
+
+void DamageRepair::ScheduleAdvance() {
+  if (std::exchange(is_advance_scheduled_, true)) return;
+  parts_.executor.PostAfter(kRepairRetryInterval, [this] {
+    is_advance_scheduled_ = false;
+    Advance();
+  });
+}
+
+void DamageRepair::Advance() {
+  std::erase_if(confirmed_, [now = parts_.clock.Now()](const auto& one) {
+    return now - one.second > kConfirmationLifetime;
+  });
+  Status status = DropSsts();
+  if (status.ok()) {
+    ReserveUnownedRanges();
+    status = RunDeletions();
+  }
+  if (!status.ok()) {
+    return parts_.on_failure(std::move(status).WithContext("repair of damaged data"));
+  }
+  PublishStates();
+}
+
+Status DamageRepair::DropSsts() {
+  for (auto sst = ssts_.begin(); sst != ssts_.end();) {
+    Status status = MayDrop(*sst) ? parts_.engine.DropDamaged(*sst)
+                                  : Status(Code::kUnavailable, "a region may need the SST");
+    if (status.code() == Code::kUnavailable) {
+      ++sst;
+      continue;
+    }
+    RUTILE_RETURN_IF_ERROR(status);
+    RUTILE_LOG(parts_.logger, kWarn, "dropped a damaged SST; other nodes have intact copies",
+               {"what", sst->what});
+    sst = ssts_.erase(sst);
+  }
+  return {};
+}
+
+bool DamageRepair::MayDrop(const engine::Damage& sst) {
+  // No peer has this store's metadata. The engine restores such an SST from its own copy.
+  if (sst.family == engine::Family::kMeta) return false;
+  const std::vector<RegionId> owners = OwnersOf(sst.first, sst.last + '\0');
+  RUTILE_SOMETIMES(owners.size() > 1, "store: a damaged file has keys of several regions");
+  return std::ranges::all_of(owners, [this](RegionId region) {
+    const ReplicaFacts replica = parts_.inspect(region);
+    return !replica.has_data || (!replica.is_leader && confirmed_.contains(region));
+  });
+}
+
+void DamageRepair::ReserveUnownedRanges() {
+  const std::vector<engine::UnreadableRange> lost = parts_.engine.LostRanges();
+  if (lost.empty()) return;
+  std::vector<Region> reserved;
+  parts_.with_regions([&](RegionMap& regions) {
+    for (const engine::UnreadableRange& range : lost) {
+      if (!IsUserKey(range.begin)) continue;
+      for (Region& gap : regions.Gaps(codec::UserKey(range.begin), UserEndOf(range.end))) {
+        gap.id = RegionId(next_placeholder_--);
+        regions.Claim(gap);
+        reserved.push_back(std::move(gap));
+      }
+    }
+  });
+  for (const Region& gap : reserved) {
+    RUTILE_SOMETIMES(true, "store: a lost range has keys of no replica");
+    Deletion deletion{.since = parts_.engine.WrittenSequence(), .done = [this, id = gap.id] {
+                        parts_.with_regions([id](RegionMap& regions) { regions.Release(id); });
+                      }};
+    for (const engine::Family family : engine::kAllFamilies) {
+      if (family == engine::Family::kMeta) continue;
+      deletion.ranges.push_back(
+          {family, codec::DataKey(gap.start_key), codec::DataEndKey(gap.end_key)});
+    }
+    deletions_.push_back(std::move(deletion));
+  }
+}
+
+Status DamageRepair::RunDeletions() {
+  for (auto deletion = deletions_.begin(); deletion != deletions_.end();) {
+    if (parts_.engine.HasSnapshotBefore(deletion->since)) {
+      ScheduleAdvance();
+      ++deletion;
+      continue;
+    }
+    Status status = Delete(deletion->ranges);
+    if (status.code() == Code::kCorruption) {
+      // The next scrub step reports the SST that is in the way, and tries again.
+      RUTILE_SOMETIMES(true, "store: a deletion waits for a damaged SST to be dropped");
+      ++deletion;
+      continue;
+    }
+    RUTILE_RETURN_IF_ERROR(status);
+    parts_.executor.Post(std::move(deletion->done));
+    deletion = deletions_.erase(deletion);
+  }
+  return {};
+}
+
+Status DamageRepair::Delete(const std::vector<DataRange>& ranges) {
+  for (const DataRange& range : ranges) {
+    // The range of an SST can reach just beyond the last user key.
+    const std::string end = range.end == codec::DataEndKey("") ? std::string() : range.end;
+    RUTILE_RETURN_IF_ERROR(parts_.engine.Discard(range.family, range.begin, end));
+  }
+  return {};
+}
+
+void DamageRepair::PublishStates() {
+  std::set<std::string> lines;
+  std::map<RegionId, DataState> states;
+  for (const RegionId region : std::exchange(watched_, {})) states[region] = DataState::kIntact;
+  for (const engine::UnreadableRange& range : parts_.engine.LostRanges()) {
+    lines.insert(range.what);
+    for (const RegionId region : OwnersOf(range.begin, range.end)) {
+      states[region] = DataState::kLost;
+    }
+  }
+  for (const engine::Damage& sst : ssts_) {
+    if (sst.family == engine::Family::kMeta) {
+      lines.insert(sst.what + "; this is metadata without an intact copy, so restart the node");
+      continue;
+    }
+    lines.insert(sst.what);
+    for (const RegionId region : OwnersOf(sst.first, sst.last + '\0')) {
+      states[region] = DataState::kDamaged;
+    }
+  }
+  for (auto& [region, state] : states) {
+    ReplicaFacts replica = parts_.inspect(region);
+    if (!replica.defect.empty()) {
+      lines.insert(std::move(replica.defect));
+      if (state == DataState::kIntact || !replica.has_data) state = DataState::kLost;
+    } else if (!replica.has_data) {
+      state = DataState::kIntact;
+    }
+    if (state != DataState::kIntact) watched_.insert(region);
+    parts_.set_state(region, state);
+  }
+  for (const Deletion& deletion : deletions_) {
+    if (!deletion.what.empty()) lines.insert(deletion.what);
+  }
+  MutexLock lock(mutex_);
+  lines_.assign(lines.begin(), lines.end());
+}
+
+std::vector<RegionId> DamageRepair::OwnersOf(const std::string& begin,
+                                             const std::string& end) const {
+  std::vector<RegionId> owners;
+  if (!IsUserKey(begin)) return owners;
+  parts_.with_regions([&](RegionMap& regions) {
+    owners = regions.Overlapping(codec::UserKey(begin), UserEndOf(end));
+  });
+  return owners;
+}
+
+}  // namespace rutile::store

@@ -1,0 +1,120 @@
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <limits>
+#include <list>
+#include <map>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "base/diagnostics/log.h"
+#include "base/ids.h"
+#include "base/mutex.h"
+#include "base/status.h"
+#include "base/task.h"
+#include "base/time.h"
+#include "engine/kv_engine.h"
+#include "env/env.h"
+#include "store/apply/state_machine.h"
+#include "store/region/region_map.h"
+#include "store/repair/data_state.h"
+
+namespace rutile::store {
+
+// Finds damaged SSTs in a store's engine and gets rid of them.
+//
+// An SST may hold keys of many regions and can only be dropped as a whole. Repair has two phases,
+// so that no replica ever waits for another one while it is stopped:
+//
+//  1. Each replica with keys in the SST's range is kDamaged. It keeps working, gives up leadership,
+//     and asks its leader to confirm that the leader has an intact copy. When all have that
+//     confirmation, the SST is dropped, and its range becomes a lost range of the engine.
+//  2. Each replica with keys in a lost range is kLost, and is rebuilt on its own when its leader
+//     permits that. Lost ranges that belong to no replica are deleted.
+//
+// The engine stores the lost ranges, and everything else is found again, so a restart at any point
+// continues the repair. Calls run on `Parts::executor` unless they say otherwise.
+class DamageRepair {
+ public:
+  struct ReplicaFacts {
+    // False if the region has no replica here, or one that is empty or has stopped.
+    bool has_data = false;
+    bool is_leader = false;
+    // Why the replica must be rebuilt even if the engine reports no damage. Usually empty.
+    std::string defect = {};
+  };
+  // The references outlive the repair.
+  struct Parts {
+    engine::KvEngine& engine;
+    Executor& executor;  // May block on the engine.
+    const Clock& clock;
+    Logger& logger;
+    // Runs its argument with exclusive access to the store's region map.
+    std::function<void(const std::function<void(RegionMap&)>&)> with_regions;
+    std::function<ReplicaFacts(RegionId)> inspect;
+    std::function<void(RegionId, DataState)> set_state;
+    std::function<void(const Status&)> on_failure;
+  };
+
+  explicit DamageRepair(Parts parts);
+
+  // Begins to scrub. Called on any thread, once, before replicas can be created by messages.
+  void Start();
+  // The region's replica has a defect: see ReplicaFacts. Any thread.
+  void OnDefect(RegionId region);
+  // The region's leader has confirmed that it has an intact copy. Any thread.
+  void OnIntactCopy(RegionId region);
+
+  // Deletes the data of a stopped replica, then runs `done`. Waits for current readers, and for the
+  // damaged SSTs that are in the way to be dropped.
+  void Discard(RegionId region, std::vector<DataRange> ranges, Task done);
+  // Takes over data that cannot be deleted now because of damage. The caller may forget them once
+  // it has flushed the engine. May also be called before Start().
+  Status Abandon(RegionId region, const std::vector<DataRange>& ranges);
+
+  // Returns one line for each damage that has not been repaired yet. Any thread.
+  std::vector<std::string> Describe() const;
+
+ private:
+  struct Deletion {
+    std::vector<DataRange> ranges = {};
+    // Snapshots from before this sequence number may still read the ranges.
+    std::uint64_t since = 0;
+    // The line for Describe(), if any.
+    std::string what = {};
+    Task done = {};
+  };
+
+  void Scrub();
+  void FindDamage();
+  void ScheduleAdvance();
+  // Takes every step that is possible now.
+  void Advance();
+  Status DropSsts();
+  bool MayDrop(const engine::Damage& sst);
+  void ReserveUnownedRanges();
+  Status RunDeletions();
+  Status Delete(const std::vector<DataRange>& ranges);
+  void PublishStates();
+  // Returns the regions that have keys in [begin, end), which are keys of the engine.
+  std::vector<RegionId> OwnersOf(const std::string& begin, const std::string& end) const;
+
+  const Parts parts_;
+  std::vector<engine::Damage> ssts_;
+  // When each region's leader last confirmed an intact copy.
+  std::map<RegionId, Instant> confirmed_;
+  // The regions that have a defect, or were last told a state other than kIntact.
+  std::set<RegionId> watched_;
+  std::list<Deletion> deletions_;
+  // Keys without a replica are claimed under ids like this one while they are deleted, so that no
+  // snapshot is installed there meanwhile. It counts down, far above the ids of real regions.
+  std::uint64_t next_placeholder_ = std::numeric_limits<std::uint64_t>::max();
+  bool is_advance_scheduled_ = false;
+
+  mutable Mutex mutex_;
+  std::vector<std::string> lines_ GUARDED_BY(mutex_);
+};
+
+}  // namespace rutile::store

@@ -1,0 +1,283 @@
+// Replicas whose data the disk has damaged.
+
+#include <gtest/gtest.h>
+
+#include <map>
+#include <string>
+#include <utility>
+#include <variant>
+
+#include "codec/keys.h"
+#include "kv/raw/raw_value.h"
+#include "store/testing/simulated_stores.h"
+
+namespace rutile::store {
+namespace {
+
+class Rebuild : public testing::SimulatedStores {
+ protected:
+  WriteOutcome Run(std::size_t i, Command command) {
+    std::optional<WriteOutcome> outcome;
+    store(i).Write({.region = RegionOf(0)}, std::move(command),
+                   [&](WriteOutcome found) { outcome = std::move(found); });
+    EXPECT_TRUE(world_.RunUntil([&] { return outcome.has_value(); }, Seconds(20)));
+    return outcome.value_or(RegionError());
+  }
+  void PutSome(int count) {
+    for (int i = 0; i < count; ++i) {
+      Command command;
+      command.mutations.push_back({.kind = Mutation::Kind::kPut,
+                                   .key = KeyOf(0) + std::to_string(++puts_),
+                                   .value = kv::EncodeRawValue(std::string(50, 'v'), 0)});
+      ASSERT_TRUE(std::holds_alternative<CommandResult>(Run(AwaitLeaderOf(0), command)));
+    }
+  }
+
+  void Damage(std::size_t i, int put) {
+    const std::string key = codec::DataKey(KeyOf(0) + std::to_string(put));
+    processes_[i].damage->push_back(
+        {.family = engine::Family::kDefault, .first = key, .last = key, .what = "a bad block"});
+  }
+  // Damages a level 0 SST that has keys of the first two regions, in the block of put number 2.
+  void DamageShared(std::size_t i, int scrub_steps = 0) {
+    processes_[i].damage->push_back({.first = codec::DataKey(KeyOf(0) + "1"),
+                                     .last = codec::DataKey(KeyOf(1) + "x"),
+                                     .what = "a bad file",
+                                     .bad_key = codec::DataKey(KeyOf(0) + "2"),
+                                     .is_level0 = true,
+                                     .scrub_steps = scrub_steps});
+  }
+  // Starts two regions with some data, and returns the store that leads the first.
+  std::size_t BeginTwo() {
+    Begin(2);
+    PutSome(4);
+    AwaitLeaderOf(1);
+    return AwaitLeaderOf(0);
+  }
+  static Command SwapOfPut2() {
+    Command swap;
+    swap.mutations.push_back({.kind = Mutation::Kind::kCompareAndSwap,
+                              .key = KeyOf(0) + "2",
+                              .value = "new",
+                              .expected = std::string(50, 'v')});
+    return swap;
+  }
+  // Whether store `i` has all that was put, and can read it.
+  bool IsWhole(std::size_t i) {
+    if (processes_[i].store == nullptr || !processes_[i].damage->empty()) return false;
+    if (store(i).IsRebuilding() || !store(i).damage().empty()) return false;
+    const auto snapshot = processes_[i].engine->GetSnapshot();
+    const auto iterator = snapshot->NewIterator(engine::Family::kDefault, {});
+    int found = 0;
+    for (iterator->Seek(""); iterator->Valid(); iterator->Next()) ++found;
+    return iterator->status().ok() && found == puts_;
+  }
+  bool BecomesWhole(std::size_t i) {
+    return world_.RunUntil([&] { return IsWhole(i); }, Seconds(60));
+  }
+
+  int puts_ = 0;
+};
+
+TEST_F(Rebuild, AFollowerGetsItsDataAnew) {
+  Begin(1);
+  PutSome(5);
+  const std::size_t leader = AwaitLeaderOf(0);
+  const std::size_t follower = (leader + 1) % kStores;
+  Damage(follower, 3);
+  EXPECT_TRUE(BecomesWhole(follower));
+  EXPECT_TRUE(store(follower).damage().empty() ||
+              world_.RunUntil([&] { return store(follower).damage().empty(); }, Seconds(10)));
+  EXPECT_EQ(AwaitLeaderOf(0), leader);
+  EXPECT_EQ(store(leader).Gate(RegionOf(0))->region->epoch.conf_version, 1u) << "still a member";
+  PutSome(2);
+  EXPECT_TRUE(BecomesWhole(follower));
+}
+
+TEST_F(Rebuild, ALeaderMakesWayFirst) {
+  Begin(1);
+  PutSome(5);
+  const std::size_t leader = AwaitLeaderOf(0);
+  Damage(leader, 1);
+  EXPECT_TRUE(BecomesWhole(leader));
+  PutSome(1);
+  EXPECT_TRUE(BecomesWhole(leader));
+}
+
+// The file goes when both have given up what they have in it.
+TEST_F(Rebuild, AFileMayHaveDataOfSeveralRegions) {
+  Begin(2);
+  PutSome(5);
+  const std::size_t damaged = (AwaitLeaderOf(0) + 1) % kStores;
+  AwaitLeaderOf(1);
+  processes_[damaged].damage->push_back({.family = engine::Family::kDefault,
+                                         .first = codec::DataKey(KeyOf(0) + "2"),
+                                         .last = codec::DataKey(KeyOf(1) + "x"),
+                                         .what = "a bad file"});
+  EXPECT_TRUE(BecomesWhole(damaged));
+  EXPECT_TRUE(world_.RunUntil([&] { return CountLed() == 2; }, Seconds(20)));
+}
+
+TEST_F(Rebuild, WaitsForTheOthers) {
+  Begin(1);
+  PutSome(3);
+  const std::size_t leader = AwaitLeaderOf(0);
+  const std::size_t damaged = (leader + 1) % kStores;
+  const std::size_t away = (leader + 2) % kStores;
+  Kill(away);
+  Damage(damaged, 1);
+  world_.RunFor(Seconds(60));
+  EXPECT_FALSE(processes_[damaged].damage->empty());
+  PutSome(2);  // It is one of the two that can write.
+  Start(away);
+  EXPECT_TRUE(BecomesWhole(damaged));
+  EXPECT_TRUE(BecomesWhole(away));
+}
+
+TEST_F(Rebuild, ACrashAtAnyMomentLosesNothing) {
+  Begin(1);
+  PutSome(4);
+  for (int moment = 0; moment < 40; ++moment) {
+    const std::size_t damaged = (AwaitLeaderOf(0) + 1) % kStores;
+    Damage(damaged, 1 + moment % puts_);
+    world_.RunFor(Milliseconds(3900 + 10 * moment));
+    Kill(damaged);
+    Start(damaged);
+    ASSERT_TRUE(BecomesWhole(damaged)) << moment;
+  }
+}
+
+// What is applied may have to read.
+TEST_F(Rebuild, WhoCannotApplyGetsItsDataAnew) {
+  Begin(1);
+  PutSome(4);
+  const std::size_t leader = AwaitLeaderOf(0);
+  const std::size_t follower = (leader + 1) % kStores;
+  Damage(follower, 2);
+  ASSERT_TRUE(std::holds_alternative<CommandResult>(Run(leader, SwapOfPut2())));
+  EXPECT_TRUE(BecomesWhole(follower));
+}
+
+TEST_F(Rebuild, ApplyMeetsASharedSstBeforeTheScrubber) {
+  const std::size_t leader = BeginTwo();
+  const std::size_t follower = (leader + 1) % kStores;
+  DamageShared(follower, /*scrub_steps=*/1000);
+  ASSERT_TRUE(std::holds_alternative<CommandResult>(Run(leader, SwapOfPut2())));
+  EXPECT_TRUE(BecomesWhole(follower));
+}
+
+TEST_F(Rebuild, RemovalMeetsASharedSstBeforeTheScrubber) {
+  const std::size_t leader = BeginTwo();
+  const std::size_t follower = (leader + 1) % kStores;
+  DamageShared(follower, /*scrub_steps=*/1000);
+  store(leader).ChangeMembers({.region = RegionOf(0)},
+                              {{MemberStep::Kind::kRemove, {.id = PeerOf(0, follower)}}},
+                              [](const ChangeOutcome&) {});
+  puts_ = 0;  // It keeps none of them.
+  EXPECT_TRUE(BecomesWhole(follower));
+  EXPECT_FALSE(store(follower).Gate(RegionOf(0)));
+}
+
+TEST_F(Rebuild, ASnapshotMeetsASharedSstOnBothSides) {
+  options_.kept_log_entries = 0;
+  const std::size_t leader = BeginTwo();
+  const std::size_t behind = (leader + 1) % kStores;
+  Kill(behind);
+  PutSome(4);
+  for (std::size_t i = 0; i < kStores; ++i) {
+    if (i == behind) continue;
+    ASSERT_TRUE(processes_[i].engine->Flush().ok());
+  }
+  world_.RunFor(Seconds(30));
+  DamageShared(leader, /*scrub_steps=*/1000);
+  DamageShared(behind, /*scrub_steps=*/1000);
+  Start(behind);
+  EXPECT_TRUE(BecomesWhole(behind));
+  EXPECT_TRUE(BecomesWhole(leader));
+}
+
+TEST_F(Rebuild, TwoStoresWithSharedSstsAreBothRepaired) {
+  BeginTwo();
+  for (std::size_t round = 0; round < 9; ++round) {
+    const std::size_t one = round % kStores;
+    const std::size_t other = (one + 1) % kStores;
+    DamageShared(one);
+    world_.RunFor(Milliseconds(450) * static_cast<int>(round));
+    DamageShared(other);
+    ASSERT_TRUE(BecomesWhole(one)) << round;
+    ASSERT_TRUE(BecomesWhole(other)) << round;
+  }
+}
+
+TEST_F(Rebuild, ARestartAtAnyPointContinuesTheRepairOfASharedSst) {
+  BeginTwo();
+  for (int moment = 0; moment < 40; ++moment) {
+    const std::size_t damaged = AwaitLeaderOf(1);
+    DamageShared(damaged);
+    ASSERT_TRUE(world_.RunUntil([&] { return processes_[damaged].damage->empty(); }, Seconds(30)));
+    world_.RunFor(Microseconds(25) * moment * moment);
+    Kill(damaged);
+    Start(damaged);
+    ASSERT_TRUE(BecomesWhole(damaged)) << moment;
+  }
+}
+
+TEST_F(Rebuild, NothingIsDroppedWhileEveryCopyIsDamaged) {
+  BeginTwo();
+  for (std::size_t i = 0; i < kStores; ++i) Kill(i);
+  for (std::size_t i = 0; i < kStores; ++i) DamageShared(i);
+  for (std::size_t i = 0; i < kStores; ++i) Start(i);
+  world_.RunFor(Seconds(60));
+  for (std::size_t i = 0; i < kStores; ++i) {
+    EXPECT_EQ(store(i).damage(), std::vector<std::string>{"a bad file"});
+    EXPECT_TRUE(processes_[i]
+                    .engine->Get(engine::Family::kDefault, codec::DataKey(KeyOf(0) + "3"))
+                    .value());
+  }
+}
+
+TEST_F(Rebuild, AnSstStaysWhileOneOfItsRegionsHasNoOtherReplica) {
+  const std::size_t leader = BeginTwo();
+  const std::size_t damaged = AwaitLeaderOf(1);
+  for (std::size_t i = 0; i < kStores; ++i) {
+    if (i == damaged) continue;
+    store(damaged).ChangeMembers({.region = RegionOf(1)},
+                                 {{MemberStep::Kind::kRemove, {.id = PeerOf(1, i)}}},
+                                 [](const ChangeOutcome&) {});
+    world_.RunFor(Seconds(2));
+  }
+  ASSERT_EQ(store(leader).WhatIsKnown(RegionOf(1)).peers.size(), 1u);
+  DamageShared(damaged);
+  world_.RunFor(Seconds(60));
+  EXPECT_EQ(processes_[damaged].damage->size(), 1u);
+  EXPECT_TRUE(processes_[damaged].engine->LostRanges().empty());
+}
+
+TEST_F(Rebuild, AReplicaAloneGoesOnWithWhatItHas) {
+  regions_.push_back({.id = RegionOf(0),
+                      .start_key = KeyOf(0),
+                      .end_key = KeyOf(1),
+                      .epoch = {.conf_version = 1, .version = 1},
+                      .peers = {{.id = PeerOf(0, 0), .store = StoreId(1)}}});
+  processes_[0].machine =
+      std::make_unique<sim::Machine>(world_, network_, StoreId(1), sim::Machine::Options{});
+  Start(0);
+  PutSome(3);
+  Damage(0, 2);
+  Command remove;
+  remove.mutations.push_back(
+      {.kind = Mutation::Kind::kDeleteRange, .key = KeyOf(0), .value = KeyOf(1)});
+  for (int i = 0; i < 2; ++i) {
+    const WriteOutcome outcome = Run(0, remove);
+    ASSERT_TRUE(std::holds_alternative<RegionError>(outcome));
+    EXPECT_NE(ToString(std::get<RegionError>(outcome)).find("a bad block"), std::string::npos);
+    PutSome(1);
+    Kill(0);
+    Start(0);
+  }
+  world_.RunFor(Seconds(10));
+  EXPECT_EQ(store(0).damage().size(), 1u);
+}
+
+}  // namespace
+}  // namespace rutile::store

@@ -1,0 +1,29 @@
+find_package(Nghttp2 REQUIRED)
+find_package(OpenSSL 3 REQUIRED)
+find_package(ZLIB REQUIRED)
+
+# The interfaces of calls and streams, which simulated nodes implement too. Headers only.
+rutile_library(transport DEPS base client)
+rutile_install(transport IN client)
+
+# gRPC over HTTP/2 with TLS: the code that both ends of a connection share, and the calling end.
+rutile_library(transport_h2
+  SOURCES
+    h2/certificate.cc
+    h2/connector.cc
+    h2/grpc_framing.cc
+    h2/h2_channel.cc
+    h2/h2_connection.cc
+    h2/h2_sender.cc
+    h2/inflater.cc
+    h2/listen_address.cc
+    h2/message_reader.cc
+    h2/tls.cc
+  DEPS base env client proto transport
+  LIBS Nghttp2::nghttp2 OpenSSL::SSL ZLIB::ZLIB)
+rutile_install(transport_h2 IN client)
+
+rutile_test(transport
+  SOURCES h2/message_reader_test.cc
+  DEPS base env proto transport_h2
+  LIBS ZLIB::ZLIB)

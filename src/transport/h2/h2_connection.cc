@@ -1,0 +1,765 @@
+#include "transport/h2/h2_connection.h"
+
+#include <nghttp2/nghttp2.h>
+#include <sys/epoll.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <array>
+#include <cerrno>
+#include <cstring>
+#include <utility>
+
+#include "base/check.h"
+#include "env/posix/posix_clock.h"
+#include "transport/h2/grpc_framing.h"
+
+namespace rutile::rpc {
+
+namespace {
+
+// So large that a sender seldom waits for permission; what arrives is taken at once, so little of
+// it is ever used. A stream that is not read from holds as much at most.
+constexpr std::int32_t kStreamWindow = 4 << 20;
+constexpr std::int32_t kConnectionWindow = 64 << 20;
+constexpr std::size_t kReadBytes = 64u << 10;
+// A socket that goes on giving does not keep the others waiting.
+constexpr int kReadsPerEvent = 4;
+// A server looks after so many bytes whether answers have waited for so long: see Decode().
+constexpr std::size_t kDecodeBytes = 512;
+constexpr Duration kHoldAnswers = Microseconds(150);
+constexpr std::size_t kWriteBytes = 256u << 10;
+constexpr std::size_t kKeptBytes = 16u << 10;
+constexpr std::string_view kUnimplemented = "12";  // A status of gRPC.
+// A client without a stream costs little, and many are there: they are probed so much more seldom.
+constexpr int kIdleIntervals = 6;
+constexpr Duration kLeastWait = Seconds(1);
+// Cancelled calls that a client may have in a row, and a second: far above what a busy one does.
+constexpr std::uint64_t kResetBurst = 100'000;
+constexpr std::uint64_t kResetRate = 20'000;
+// A status may quote a request. Clients reset a stream whose trailers are larger than 8 KiB, and
+// percent-encoding can triple the size.
+constexpr std::size_t kMaxStatusMessageBytes = 2048;
+// Clients queue further calls of a connection until one ends.
+constexpr std::uint32_t kMaxConcurrentStreams = 20'000;
+
+nghttp2_nv Header(std::string_view name, std::string_view value,
+                  std::uint8_t flags = NGHTTP2_NV_FLAG_NONE) {
+  // nghttp2 changes neither, although it asks for pointers to non-const.
+  const auto bytes = [](std::string_view text) {
+    return const_cast<std::uint8_t*>(  // NOLINT(cppcoreguidelines-pro-type-const-cast)
+        reinterpret_cast<const std::uint8_t*>(text.data()));
+  };
+  return nghttp2_nv{bytes(name), bytes(value), name.size(), value.size(), flags};
+}
+
+std::string_view View(const std::uint8_t* bytes, std::size_t size) {
+  return {reinterpret_cast<const char*>(bytes), size};
+}
+
+// A large buffer is not kept for what may never come again.
+void Empty(std::string* buffer) {
+  if (buffer->capacity() > kKeptBytes) {
+    std::string().swap(*buffer);
+  } else {
+    buffer->clear();
+  }
+}
+
+// By the first two letters of a method. HTTP/2 begins with "PRI".
+bool BeginsHttp1(std::string_view bytes) {
+  constexpr std::array<std::string_view, 7> kMethods = {"GE", "HE", "PO", "PU", "PA", "DE", "OP"};
+  return std::ranges::find(kMethods, bytes.substr(0, 2)) != kMethods.end();
+}
+
+Status Unavailable(const std::string& why) { return Status(Code::kUnavailable, why); }
+
+}  // namespace
+
+// What nghttp2 calls. `user_data` is the connection, a stream's user data its H2Stream.
+struct H2Callbacks {
+  static H2Stream* StreamOf(nghttp2_session* session, std::int32_t id) {
+    return static_cast<H2Stream*>(nghttp2_session_get_stream_user_data(session, id));
+  }
+  static H2Connection& Connection(void* user_data) {
+    return *static_cast<H2Connection*>(user_data);
+  }
+
+  static ssize_t ReadBody(nghttp2_session* session, std::int32_t id, std::uint8_t* buffer,
+                          std::size_t length, std::uint32_t* flags, nghttp2_data_source* source,
+                          void* user_data) {
+    auto* stream = static_cast<H2Stream*>(source->ptr);
+    const std::size_t size =
+        stream->out_.copy(reinterpret_cast<char*>(buffer), length, stream->out_sent_);
+    stream->out_sent_ += size;
+    Connection(user_data).DropUnsent(size);
+    if (stream->unsent() > 0) return static_cast<ssize_t>(size);
+    Empty(&stream->out_);
+    stream->out_sent_ = 0;
+    if (stream->finishing_) {
+      stream->has_said_all_ = true;
+      *flags |= NGHTTP2_DATA_FLAG_EOF;
+      if (stream->has_trailers_) {
+        *flags |= NGHTTP2_DATA_FLAG_NO_END_STREAM;
+        SubmitTrailers(session, id, *stream);
+      }
+      return static_cast<ssize_t>(size);
+    }
+    if (!stream->drain_noted_) {
+      stream->drain_noted_ = true;
+      Connection(user_data).drained_.push_back(stream->shared_from_this());
+    }
+    if (size > 0) return static_cast<ssize_t>(size);
+    stream->deferred_ = true;
+    return NGHTTP2_ERR_DEFERRED;
+  }
+
+  static void SubmitTrailers(nghttp2_session* session, std::int32_t id, const H2Stream& stream) {
+    const std::array<nghttp2_nv, 2> trailers = {
+        Header("grpc-status", stream.trailer_code_),
+        Header("grpc-message", stream.trailer_message_, NGHTTP2_NV_FLAG_NO_INDEX)};
+    nghttp2_submit_trailer(session, id, trailers.data(), stream.trailer_message_.empty() ? 1 : 2);
+  }
+
+  static int OnBeginHeaders(nghttp2_session*, const nghttp2_frame* frame, void* user_data) {
+    H2Connection& connection = Connection(user_data);
+    if (!connection.is_server_ || frame->headers.cat != NGHTTP2_HCAT_REQUEST) return 0;
+    connection.Adopt(frame->hd.stream_id, connection.OnStream());
+    return 0;
+  }
+
+  static int OnHeader(nghttp2_session* session, const nghttp2_frame* frame,
+                      const std::uint8_t* name, std::size_t name_size, const std::uint8_t* value,
+                      std::size_t value_size, std::uint8_t, void*) {
+    H2Stream* stream = StreamOf(session, frame->hd.stream_id);
+    if (stream != nullptr) stream->OnHeader(View(name, name_size), View(value, value_size));
+    return 0;
+  }
+
+  static int OnData(nghttp2_session* session, std::uint8_t, std::int32_t id,
+                    const std::uint8_t* data, std::size_t length, void*) {
+    H2Stream* stream = StreamOf(session, id);
+    if (stream == nullptr) return nghttp2_session_consume(session, id, length);
+    nghttp2_session_consume_connection(session, length);
+    if (stream->paused_) {
+      stream->unconsumed_ += length;
+    } else {
+      nghttp2_session_consume_stream(session, id, length);
+    }
+    if (!stream->deaf_) stream->Receive(View(data, length));
+    return 0;
+  }
+
+  static int OnFrame(nghttp2_session* session, const nghttp2_frame* frame, void* user_data) {
+    if (frame->hd.type == NGHTTP2_GOAWAY) {
+      Connection(user_data).OnGoAway();
+      return 0;
+    }
+    if (frame->hd.type != NGHTTP2_HEADERS && frame->hd.type != NGHTTP2_DATA) return 0;
+    H2Stream* stream = StreamOf(session, frame->hd.stream_id);
+    if (stream == nullptr) return 0;
+    if (frame->hd.type == NGHTTP2_HEADERS) stream->Guarded([stream] { stream->OnHeaders(); });
+    if ((frame->hd.flags & NGHTTP2_FLAG_END_STREAM) != 0) {
+      stream->end_received_ = true;
+      stream->EndIfComplete();
+    }
+    return 0;
+  }
+
+  // A server that has sent its status is not interested in what the client might still send.
+  static int OnFrameSent(nghttp2_session* session, const nghttp2_frame* frame, void* user_data) {
+    if (!Connection(user_data).is_server_ || frame->hd.type != NGHTTP2_HEADERS ||
+        (frame->hd.flags & NGHTTP2_FLAG_END_STREAM) == 0) {
+      return 0;
+    }
+    const H2Stream* stream = StreamOf(session, frame->hd.stream_id);
+    if (stream != nullptr && !stream->end_received_) {
+      nghttp2_submit_rst_stream(session, NGHTTP2_FLAG_NONE, frame->hd.stream_id, NGHTTP2_NO_ERROR);
+    }
+    return 0;
+  }
+
+  static int OnStreamClose(nghttp2_session* session, std::int32_t id, std::uint32_t error,
+                           void* user_data) {
+    H2Stream* stream = StreamOf(session, id);
+    if (stream == nullptr) return 0;
+    nghttp2_session_set_stream_user_data(session, id, nullptr);
+    Connection(user_data).Forget(stream, WhyClosed(error));
+    return 0;
+  }
+
+  static Status WhyClosed(std::uint32_t error) {
+    if (error == NGHTTP2_NO_ERROR) return {};
+    std::string text = std::string("the stream was reset: ") + nghttp2_http2_strerror(error);
+    // Also what nghttp2 says of streams that the other side has not got to when it says goodbye.
+    return Status(error == NGHTTP2_REFUSED_STREAM ? Code::kIoError : Code::kUnavailable, text);
+  }
+
+  static const nghttp2_session_callbacks* Table() {
+    // NOLINTNEXTLINE(cppcoreguidelines-avoid-non-const-global-variables): filled once.
+    static nghttp2_session_callbacks* const table = [] {
+      nghttp2_session_callbacks* callbacks = nullptr;
+      RUTILE_CHECK(nghttp2_session_callbacks_new(&callbacks) == 0, "nghttp2: no memory");
+      nghttp2_session_callbacks_set_on_begin_headers_callback(callbacks, OnBeginHeaders);
+      nghttp2_session_callbacks_set_on_header_callback(callbacks, OnHeader);
+      nghttp2_session_callbacks_set_on_data_chunk_recv_callback(callbacks, OnData);
+      nghttp2_session_callbacks_set_on_frame_recv_callback(callbacks, OnFrame);
+      nghttp2_session_callbacks_set_on_frame_send_callback(callbacks, OnFrameSent);
+      nghttp2_session_callbacks_set_on_stream_close_callback(callbacks, OnStreamClose);
+      return callbacks;
+    }();
+    return table;
+  }
+
+  static nghttp2_option* NewOptions() {
+    nghttp2_option* options = nullptr;
+    RUTILE_CHECK(nghttp2_option_new(&options) == 0, "nghttp2: no memory");
+    nghttp2_option_set_no_auto_window_update(options, 1);
+    nghttp2_option_set_no_closed_streams(options, 1);
+    nghttp2_option_set_peer_max_concurrent_streams(options, 1u << 20);
+    nghttp2_option_set_stream_reset_rate_limit(options, kResetBurst, kResetRate);
+    return options;
+  }
+
+  static const nghttp2_option* ClientOptions() {
+    // NOLINTNEXTLINE(cppcoreguidelines-avoid-non-const-global-variables): filled once.
+    static nghttp2_option* const table = NewOptions();
+    return table;
+  }
+
+  // gRPC has its own rules for headers: an authority may be missing or be no name of a host, and
+  // values may end with spaces. Whoever looks at them here takes any text.
+  static const nghttp2_option* ServerOptions() {
+    // NOLINTNEXTLINE(cppcoreguidelines-avoid-non-const-global-variables): filled once.
+    static nghttp2_option* const table = [] {
+      nghttp2_option* options = NewOptions();
+      nghttp2_option_set_no_http_messaging(options, 1);
+      return options;
+    }();
+    return table;
+  }
+};
+
+void H2Stream::Receive(std::string_view data) {
+  Guarded([&] {
+    if (!TakeRaw(data)) reader_.Receive(data, *this);
+  });
+  if (Status status = OnReceiveBuffer(reader_.memory_bytes()); !status.ok()) {
+    Fail(std::move(status));
+  }
+  if (!deaf_) return;
+  // Assigning an empty reader could keep the buffers.
+  static_cast<void>(std::exchange(reader_, MessageReader()));
+  static_cast<void>(OnReceiveBuffer(0));
+}
+
+void H2Stream::Fail(Status why) {
+  deaf_ = true;
+  end_told_ = true;  // What was received is incomplete, so its end means nothing.
+  OnBadMessage(std::move(why));
+}
+
+void H2Stream::Resume() {
+  if (deferred_) {
+    deferred_ = false;
+    nghttp2_session_resume_data(connection_->session_, id_);
+  }
+  connection_->MarkDirty();
+}
+
+void H2Stream::Write(std::string framed) {
+  if (!is_open() || finishing_) return;
+  const std::size_t bytes = framed.size();
+  if (out_.empty()) {
+    out_ = std::move(framed);
+  } else {
+    out_ += framed;
+  }
+  connection_->AddUnsent(bytes);
+  drain_noted_ = false;
+  Resume();
+}
+
+void H2Stream::HalfClose() {
+  if (!is_open() || finishing_) return;
+  finishing_ = true;
+  Resume();
+}
+
+void H2Stream::StartResponse() {
+  if (!is_open() || responded_) return;
+  responded_ = true;
+  const std::array<nghttp2_nv, 2> headers = {Header(":status", "200"),
+                                             Header("content-type", "application/grpc")};
+  nghttp2_data_provider body = {};
+  body.source.ptr = this;
+  body.read_callback = H2Callbacks::ReadBody;
+  nghttp2_submit_response(connection_->session_, id_, headers.data(), headers.size(), &body);
+  connection_->MarkDirty();
+}
+
+void H2Stream::EndWithStatus(const Status& status) {
+  EndWithCode(std::to_string(ToGrpcCode(status.code())),
+              PercentEncode(status.message().substr(0, kMaxStatusMessageBytes)));
+}
+
+void H2Stream::EndWithCode(std::string code, std::string encoded_message) {
+  if (!is_open() || finishing_) return;
+  finishing_ = true;
+  trailer_code_ = std::move(code);
+  trailer_message_ = std::move(encoded_message);
+  if (responded_) {
+    has_trailers_ = true;
+    return Resume();
+  }
+  responded_ = true;
+  std::array<nghttp2_nv, 5> headers = {Header(":status", "200"),
+                                       Header("content-type", "application/grpc"),
+                                       Header("grpc-status", trailer_code_)};
+  std::size_t count = 3;
+  if (!trailer_message_.empty()) {
+    headers[count++] = Header("grpc-message", trailer_message_, NGHTTP2_NV_FLAG_NO_INDEX);
+  }
+  // Who has compressed a message in another way learns what would be taken.
+  if (trailer_code_ == kUnimplemented) {
+    headers[count++] = Header("grpc-accept-encoding", kTakenEncodings);
+  }
+  nghttp2_submit_response(connection_->session_, id_, headers.data(), count, nullptr);
+  connection_->MarkDirty();
+}
+
+void H2Stream::RefuseAsHttp(int status) {
+  if (!is_open() || finishing_ || responded_) return;
+  finishing_ = true;
+  responded_ = true;
+  const std::string code = std::to_string(status);
+  const std::array<nghttp2_nv, 1> headers = {Header(":status", code)};
+  nghttp2_submit_response(connection_->session_, id_, headers.data(), headers.size(), nullptr);
+  connection_->MarkDirty();
+}
+
+void H2Stream::AnswerAsHttp(int status, const Metadata& metadata, std::string body) {
+  if (!is_open() || finishing_ || responded_) return;
+  const std::string code = std::to_string(status);
+  std::vector<nghttp2_nv> headers = {Header(":status", code)};
+  // nghttp2 converts the names to lower case when it copies them.
+  for (const auto& [name, value] : metadata) headers.push_back(Header(name, value));
+  Write(std::move(body));
+  finishing_ = true;
+  responded_ = true;
+  nghttp2_data_provider provider = {};
+  provider.source.ptr = this;
+  provider.read_callback = H2Callbacks::ReadBody;
+  nghttp2_submit_response(connection_->session_, id_, headers.data(), headers.size(), &provider);
+}
+
+void H2Stream::Reset() {
+  if (!is_open()) return;
+  finishing_ = true;
+  deaf_ = true;
+  connection_->DropUnsent(unsent());
+  Empty(&out_);
+  out_sent_ = 0;
+  nghttp2_submit_rst_stream(connection_->session_, NGHTTP2_FLAG_NONE, id_, NGHTTP2_CANCEL);
+  connection_->MarkDirty();
+}
+
+void H2Stream::ResumeReading() {
+  if (!paused_) return;
+  paused_ = false;
+  if (!is_open()) return;
+  const std::shared_ptr<H2Stream> stay = shared_from_this();
+  Guarded([this] { reader_.Continue(*this); });
+  if (Status status = OnReceiveBuffer(reader_.memory_bytes()); !status.ok()) {
+    Fail(std::move(status));
+  }
+  if (!is_open()) return;
+  // It may have been paused again after the first message: what is still kept makes no room for
+  // more, or each turn would let another window in.
+  const std::size_t kept = paused_ ? std::min(unconsumed_, reader_.kept_bytes()) : 0;
+  nghttp2_session_consume_stream(connection_->session_, id_, unconsumed_ - kept);
+  unconsumed_ = kept;
+  connection_->MarkDirty();  // The permission to send more.
+  EndIfComplete();
+}
+
+void H2Stream::EndIfComplete() {
+  if (!end_received_ || end_told_ || paused_ || !is_open()) return;
+  end_told_ = true;
+  Guarded([this] { OnEnd(); });
+}
+
+H2Connection::H2Connection(posix::EventLoop& loop, const Options& options, bool is_server)
+    : loop_(loop),
+      options_(options),
+      is_server_(is_server),
+      speaks_(options.takes_http1 ? Speaks::kUnknown : Speaks::kHttp2) {}
+
+H2Connection::~H2Connection() {
+  nghttp2_session_del(session_);
+  if (fd_ >= 0) ::close(fd_);
+}
+
+void H2Connection::Start(int fd, std::string peer) {
+  fd_ = fd;
+  peer_ = std::move(peer);
+  self_ = shared_from_this();
+  connected_ = is_server_;
+  if (options_.tls != nullptr) tls_ = std::make_unique<TlsSession>(options_.tls, options_.host);
+  const int error = is_server_ ? nghttp2_session_server_new2(&session_, H2Callbacks::Table(), this,
+                                                             H2Callbacks::ServerOptions())
+                               : nghttp2_session_client_new2(&session_, H2Callbacks::Table(), this,
+                                                             H2Callbacks::ClientOptions());
+  RUTILE_CHECK(error == 0, "nghttp2: no memory");
+  const std::array<nghttp2_settings_entry, 3> settings = {
+      nghttp2_settings_entry{NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, kStreamWindow},
+      nghttp2_settings_entry{NGHTTP2_SETTINGS_NO_RFC7540_PRIORITIES, 1},
+      is_server_
+          ? nghttp2_settings_entry{NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, kMaxConcurrentStreams}
+          : nghttp2_settings_entry{NGHTTP2_SETTINGS_ENABLE_PUSH, 0}};
+  nghttp2_submit_settings(session_, NGHTTP2_FLAG_NONE, settings.data(), settings.size());
+  nghttp2_session_set_local_window_size(session_, NGHTTP2_FLAG_NONE, 0, kConnectionWindow);
+  watch_ = loop_.Watch(fd_, this);
+  last_received_ = posix::PosixClock().Now();
+  KeepAlive(options_.keepalive_interval);
+  MarkDirty();
+}
+
+void H2Connection::AddUnsent(std::size_t bytes) {
+  unsent_ += bytes;
+  if (options_.unsent != nullptr) options_.unsent->Acquire(bytes);
+}
+
+void H2Connection::DropUnsent(std::size_t bytes) {
+  unsent_ -= bytes;
+  if (options_.unsent != nullptr) options_.unsent->Release(bytes);
+}
+
+void H2Connection::Adopt(std::int32_t id, std::shared_ptr<H2Stream> stream) {
+  stream->connection_ = this;
+  stream->id_ = id;
+  stream->is_server_ = is_server_;
+  stream->reader_ = MessageReader(options_.max_receive_bytes);
+  nghttp2_session_set_stream_user_data(session_, id, stream.get());
+  streams_.emplace(id, std::move(stream));
+}
+
+void H2Connection::Request(const std::string& authority, const std::string& path, Duration timeout,
+                           const Metadata& metadata, std::shared_ptr<H2Stream> stream) {
+  const std::string timeout_text = EncodeTimeout(timeout);
+  std::vector<nghttp2_nv> headers = {Header(":method", "POST"),
+                                     Header(":scheme", tls_ == nullptr ? "http" : "https"),
+                                     Header(":path", path),
+                                     Header(":authority", authority),
+                                     Header("te", "trailers"),
+                                     Header("content-type", "application/grpc"),
+                                     Header("grpc-timeout", timeout_text)};
+  if (timeout == Duration::zero()) headers.pop_back();
+  for (const auto& [name, value] : metadata) headers.push_back(Header(name, value));
+  nghttp2_data_provider body = {};
+  body.source.ptr = stream.get();
+  body.read_callback = H2Callbacks::ReadBody;
+  const std::int32_t id = nghttp2_submit_request(session_, nullptr, headers.data(), headers.size(),
+                                                 &body, stream.get());
+  if (id < 0) {
+    // Ids run out after 2^30 calls: another connection has new ones.
+    Break(Unavailable(nghttp2_strerror(id)));
+    return stream->OnClosed(Unavailable(nghttp2_strerror(id)));
+  }
+  stream->connection_ = this;
+  stream->id_ = id;
+  stream->reader_ = MessageReader(options_.max_receive_bytes);
+  streams_.emplace(id, std::move(stream));
+  MarkDirty();
+}
+
+void H2Connection::Forget(H2Stream* stream, const Status& lost) {
+  const auto found = streams_.find(stream->id_);
+  if (found == streams_.end()) return;
+  const std::shared_ptr<H2Stream> stay = std::move(found->second);
+  streams_.erase(found);
+  DropUnsent(stay->unsent());
+  stay->connection_ = nullptr;
+  stay->OnClosed(lost);
+}
+
+void H2Connection::GoAway() {
+  if (!is_open()) return;
+  nghttp2_submit_goaway(session_, NGHTTP2_FLAG_NONE,
+                        nghttp2_session_get_last_proc_stream_id(session_), NGHTTP2_NO_ERROR,
+                        nullptr, 0);
+  MarkDirty();
+}
+
+void H2Connection::Close(const Status& why) {
+  if (!is_open()) return;
+  closing_ = true;
+  if (broken_.ok()) broken_ = why.ok() ? Unavailable("the connection is closed") : why;
+  MarkDirty();
+}
+
+void H2Connection::Break(Status why) {
+  closing_ = false;
+  if (broken_.ok()) broken_ = std::move(why).WithContext(peer_);
+  MarkDirty();
+}
+
+void H2Connection::MarkDirty() {
+  if (dirty_) return;
+  dirty_ = true;
+  loop_.FlushLater(shared_from_this());
+}
+
+void H2Connection::OnShutdown() {
+  watch_ = 0;
+  broken_ = Unavailable("the process is stopping");
+  Lose();
+}
+
+void H2Connection::OnEvents(std::uint32_t events) {
+  if (!is_open()) return;
+  if (!connected_) {
+    int error = 0;
+    socklen_t size = sizeof error;
+    ::getsockopt(fd_, SOL_SOCKET, SO_ERROR, &error, &size);
+    if (error != 0) return Break(Unavailable(std::strerror(error)));
+    if ((events & EPOLLOUT) == 0) return;
+    connected_ = true;
+    last_received_ = posix::PosixClock().Now();
+    if (tls_ == nullptr) OnConnected();
+  }
+  if ((events & EPOLLOUT) != 0) {
+    writable_ = true;
+    MarkDirty();
+  }
+  // No further event follows this one: what comes before the end must be read together with it.
+  if ((events & (EPOLLRDHUP | EPOLLHUP | EPOLLERR)) != 0) hung_up_ = true;
+  if ((events & EPOLLIN) != 0 || hung_up_) ReadSocket();
+}
+
+Status H2Connection::Ended(std::string how) const {
+  // Before it has said anything that could not be understood.
+  const bool is_greeting = tls_ != nullptr && !tls_->is_ready() && !is_server_;
+  if (is_greeting) how += " before TLS was agreed on: it seems to speak no TLS, or has stopped";
+  return Unavailable(how);
+}
+
+void H2Connection::ReadSocket() {
+  static thread_local std::array<std::uint8_t, kReadBytes> buffer;
+  const std::shared_ptr<H2Connection> stay = shared_from_this();
+  for (int reads = 0; is_open() && (broken_.ok() || closing_); ++reads) {
+    // In the next round: this one flushes first, and other sockets have their turn.
+    if (reads == kReadsPerEvent) return loop_.PostAfter(Duration(), [stay] { stay->ReadSocket(); });
+    const ssize_t size = ::recv(fd_, buffer.data(), buffer.size(), 0);
+    if (size == 0) return Break(Ended("the other side closed the connection"));
+    if (size < 0) {
+      if (errno == EINTR) continue;
+      if (errno != EAGAIN) Break(Ended(std::strerror(errno)));
+      return;
+    }
+    last_received_ = posix::PosixClock().Now();
+    probed_ = {};
+    std::string_view said(reinterpret_cast<const char*>(buffer.data()),
+                          static_cast<std::size_t>(size));
+    std::string decrypted;
+    if (tls_ != nullptr) said = decrypted = Decrypt(said);
+    if (!Hear(said)) return;
+    MarkDirty();  // Window updates and acknowledgements.
+    // A short read has emptied the socket; what comes later raises another event.
+    if (static_cast<std::size_t>(size) < buffer.size() && !hung_up_) return;
+  }
+}
+
+bool H2Connection::Hear(std::string_view said) {
+  if (speaks_ == Speaks::kUnknown) {
+    first_bytes_.append(said);
+    if (first_bytes_.size() < 2) return true;
+    std::string all = std::move(first_bytes_);
+    if (BeginsHttp1(all)) {
+      ReleaseToHttp1(std::move(all));
+      return false;
+    }
+    speaks_ = Speaks::kHttp2;
+    // The settings have waited for this. Who speaks neither learns from them what is spoken here.
+    WriteSocket();
+    return Hear(all);
+  }
+  return Decode(said);
+}
+
+void H2Connection::ReleaseToHttp1(std::string received) {
+  loop_.Unwatch(fd_, std::exchange(watch_, 0));
+  OnHttp1({.fd = std::exchange(fd_, -1),
+           .peer = peer_,
+           .tls = std::move(tls_),
+           .received = std::move(received),
+           .unsent = out_.substr(out_sent_)});
+  broken_ = Unavailable("the client speaks HTTP/1");
+  Lose();
+}
+
+// NOLINTNEXTLINE(performance-unnecessary-value-param): overrides move it.
+void H2Connection::OnHttp1(AcceptedSocket socket) { ::close(socket.fd); }
+
+// A server that answered only at the end of the round would take turns with its client: each would
+// wait while the other works through all calls. So the first answers leave while it goes on.
+bool H2Connection::Decode(std::string_view said) {
+  std::size_t step = is_server_ ? kDecodeBytes : said.size();
+  Instant answered = last_received_;
+  while (!said.empty()) {
+    const std::string_view part = said.substr(0, step);
+    said.remove_prefix(part.size());
+    const ssize_t taken = nghttp2_session_mem_recv(
+        session_, reinterpret_cast<const std::uint8_t*>(part.data()), part.size());
+    if (taken < 0) {
+      Break(Unavailable(nghttp2_strerror(static_cast<int>(taken))));
+      return false;
+    }
+    if (streams_.size() <= 1) step *= 2;  // One call, or a stream of them: nothing waits behind it.
+    if (unsent_ == 0 || said.size() < step || !broken_.ok()) continue;
+    if (posix::PosixClock().Now() - answered < kHoldAnswers) continue;
+    WriteSocket();
+    answered = posix::PosixClock().Now();
+  }
+  return true;
+}
+
+std::string H2Connection::Decrypt(std::string_view received) {
+  std::string said;
+  if (tls_->has_failed()) return said;
+  const bool was_ready = tls_->is_ready();
+  Status status = tls_->Receive(received, &said);
+  if (!status.ok()) {
+    // The other side is told why before it is left.
+    Close(std::move(status).WithContext(peer_));
+    said.clear();
+  }
+  if (!was_ready && tls_->is_ready() && !tls_->has_failed() && !is_server_) OnConnected();
+  return said;
+}
+
+bool H2Connection::Encode() {
+  if (tls_ != nullptr) return EncodeEncrypted();
+  return EncodeTo(&out_, out_sent_);
+}
+
+bool H2Connection::EncodeEncrypted() {
+  if (tls_->is_ready() && !tls_->has_failed() && out_.size() - out_sent_ < kWriteBytes) {
+    std::string said;
+    if (!EncodeTo(&said, 0)) return false;
+    if (Status status = tls_->Say(said); !status.ok()) {
+      Break(std::move(status));
+      return false;
+    }
+  }
+  tls_->TakeOutput(&out_);
+  return true;
+}
+
+bool H2Connection::EncodeTo(std::string* out, std::size_t sent) {
+  if (speaks_ != Speaks::kHttp2) return true;
+  while (out->size() - sent < kWriteBytes) {
+    const std::uint8_t* frame = nullptr;
+    const ssize_t size = nghttp2_session_mem_send(session_, &frame);
+    if (size < 0) {
+      Break(Unavailable(nghttp2_strerror(static_cast<int>(size))));
+      return false;
+    }
+    if (size == 0) break;
+    out->append(reinterpret_cast<const char*>(frame), static_cast<std::size_t>(size));
+  }
+  return true;
+}
+
+void H2Connection::WriteSocket() {
+  while (writable_) {
+    if (!Encode() || out_.empty()) return;
+    const ssize_t size =
+        ::send(fd_, out_.data() + out_sent_, out_.size() - out_sent_, MSG_NOSIGNAL);
+    if (size < 0) {
+      if (errno == EINTR) continue;
+      if (errno != EAGAIN) return Break(Unavailable(std::strerror(errno)));
+      writable_ = false;
+      return;
+    }
+    out_sent_ += static_cast<std::size_t>(size);
+    if (out_sent_ == out_.size()) {
+      out_.clear();
+      out_sent_ = 0;
+    }
+  }
+}
+
+void H2Connection::TellDrained() {
+  std::vector<std::shared_ptr<H2Stream>> drained;
+  drained.swap(drained_);
+  for (const std::shared_ptr<H2Stream>& stream : drained) {
+    if (stream->is_open() && stream->unsent() == 0) stream->Guarded([&] { stream->OnDrained(); });
+  }
+}
+
+void H2Connection::Flush() {
+  const std::shared_ptr<H2Connection> stay = shared_from_this();
+  dirty_ = false;
+  if (!is_open()) return;
+  if (connected_ && (broken_.ok() || closing_)) WriteSocket();
+  if (!broken_.ok()) return Lose();
+  TellDrained();
+  OnFlushed();
+  // The other side says goodbye, or we do, and all is done.
+  const bool is_over =
+      nghttp2_session_want_read(session_) == 0 && nghttp2_session_want_write(session_) == 0;
+  if (is_over) {
+    broken_ = Unavailable("the connection is closed");
+    Lose();
+  }
+}
+
+void H2Connection::Lose() {
+  if (!is_open()) return;
+  const std::shared_ptr<H2Connection> stay = std::exchange(self_, nullptr);
+  nghttp2_session_del(std::exchange(session_, nullptr));
+  if (watch_ != 0) loop_.Unwatch(fd_, watch_);
+  if (fd_ >= 0) ::close(std::exchange(fd_, -1));
+  const Status why = broken_;
+  std::map<std::int32_t, std::shared_ptr<H2Stream>> streams;
+  streams.swap(streams_);
+  drained_.clear();
+  DropUnsent(unsent_);
+  for (const auto& [id, stream] : streams) stream->connection_ = nullptr;
+  for (const auto& [id, stream] : streams) stream->OnClosed(why);
+  OnLost(why);
+}
+
+void H2Connection::KeepAlive(Duration wait) {
+  loop_.PostAfter(std::max(wait, kLeastWait), [weak = weak_from_this()] {
+    const std::shared_ptr<H2Connection> connection = weak.lock();
+    if (connection == nullptr || !connection->is_open()) return;
+    connection->KeepAlive(connection->LookForLife());
+  });
+}
+
+Duration H2Connection::LookForLife() {
+  const Instant now = posix::PosixClock().Now();
+  if (probed_ == Instant()) {
+    const bool is_idle = is_server_ && streams_.empty();
+    const Duration most = options_.keepalive_interval * (is_idle ? kIdleIntervals : 1);
+    // A stream may begin meanwhile.
+    if (out_.empty()) std::string().swap(out_);  // What was written once takes no room for ever.
+    if (const Duration silent = now - last_received_; silent < most) {
+      return std::min(most - silent, options_.keepalive_interval);
+    }
+    probed_ = now;
+    nghttp2_submit_ping(session_, NGHTTP2_FLAG_NONE, nullptr);
+    MarkDirty();
+    return options_.keepalive_timeout;
+  }
+  if (now - probed_ >= options_.keepalive_timeout) {
+    Break(Unavailable("no sign of life for " +
+                      std::to_string(ToMilliseconds(now - last_received_)) + " ms"));
+  }
+  return options_.keepalive_timeout;
+}
+
+}  // namespace rutile::rpc

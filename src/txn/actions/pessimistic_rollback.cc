@@ -1,0 +1,25 @@
+#include "txn/actions/pessimistic_rollback.h"
+
+#include <optional>
+
+#include "txn/actions/key_lock.h"
+
+namespace rutile::txn {
+
+Result<Outcome> PessimisticRollback(mvcc::Reader& reader,
+                                    const PessimisticRollbackRequest& request) {
+  RUTILE_RETURN_IF_ERROR(CheckKeys(request.keys, "pessimistic rollback"));
+  Outcome outcome;
+  for (const std::string& key : request.keys) {
+    RUTILE_ASSIGN_OR_RETURN(const KeyLock at, KeyLock::Load(reader, key, request.start));
+    const std::optional<mvcc::Lock>& lock = at.own();
+    if (!lock || lock->kind != mvcc::Lock::Kind::kPessimistic ||
+        lock->for_update > request.for_update) {
+      continue;
+    }
+    at.Remove(&outcome.changes);
+  }
+  return outcome;
+}
+
+}  // namespace rutile::txn

@@ -1,0 +1,26 @@
+#include "txn/actions/resolve.h"
+
+#include <optional>
+#include <utility>
+
+#include "txn/actions/commit.h"
+#include "txn/actions/rollback.h"
+
+namespace rutile::txn {
+
+Result<Outcome> Resolve(mvcc::Reader& reader, const ResolveRequest& request) {
+  RUTILE_RETURN_IF_ERROR(CheckKeys(request.keys, "resolve"));
+  std::vector<std::string> locked;
+  for (const std::string& key : request.keys) {
+    RUTILE_ASSIGN_OR_RETURN(const std::optional<mvcc::Lock> lock, reader.LoadLock(key));
+    if (lock && lock->Of(request.start) != nullptr) locked.push_back(key);
+  }
+  if (locked.empty()) return Outcome();
+  if (request.commit.IsZero()) {
+    return Rollback(reader, {.keys = std::move(locked), .start = request.start});
+  }
+  return Commit(reader,
+                {.keys = std::move(locked), .start = request.start, .commit = request.commit});
+}
+
+}  // namespace rutile::txn
