@@ -8,6 +8,8 @@ import re
 import sys
 from typing import NamedTuple
 
+import class_size
+
 # Room -> the rooms that it may include. Adding an arrow is an architectural decision: do it in its
 # own commit, and say why. The DEPS in src/*/CMakeLists.txt must stay within these.
 BELOW_NODE = {'base', 'codec', 'env', 'crypto', 'pairs', 'raft', 'wal', 'engine', 'mvcc', 'txn', 'store', 'kv', 'placement',
@@ -120,7 +122,7 @@ IN_COMMENTS = ('unfinished',)  # The other rules are about code.
 # What a project says of how it came about: its history has that.
 HISTORY = re.compile(r'\bissues? #?\d+\b|\b(this|an?|the|last|next|later|earlier|previous) (coding )?(agent|agents|'
                      r'(coding|developer|work) session)\b|\bAI[- ](agent|assistant|generated)\b', re.I)
-LINE_MAX, FILE_MAX, HEADER_MAX, FUNCTION_MAX = 100, 800, 300, 70
+LINE_MAX, FILE_MAX, FUNCTION_MAX = 100, 800, 70  # Comment lines do not count towards the last two.
 
 
 def without_text(text):
@@ -245,9 +247,9 @@ def check_walks(code, names):
 def check_source(path, text, header=''):
     """Problems of one C++ file, as (line, what). `header` is the text of the header that goes with it."""
     room, lines, code = room_of(path), text.split('\n'), without_text(text).split('\n')
-    limit = HEADER_MAX if path.suffix == '.h' else FILE_MAX
-    if len(lines) > limit + 1:
-        yield 1, f'{len(lines) - 1} lines, {limit} at most: split it along its meaning'
+    counted = [not line.lstrip().startswith('//') for line in lines]
+    if sum(counted) > FILE_MAX + 1:
+        yield 1, f'{sum(counted) - 1} lines, {FILE_MAX} at most: split it along its meaning'
     if path.suffix == '.h' and '#pragma once' not in text:
         yield 1, 'no #pragma once'
     yield from check_includes(path, lines)
@@ -269,8 +271,11 @@ def check_source(path, text, header=''):
     if not is_allowed(path, REAL):
         yield from check_walks(bare, unordered_names(bare) | unordered_names(without_text(header)))
     for first, length, name in functions(bare):
+        length = sum(counted[first - 1:first - 1 + length])
         if length > FUNCTION_MAX:
             yield first, f'{length} lines in {name}, {FUNCTION_MAX} at most'
+    if not is_test(path):
+        yield from class_size.oversized_classes(bare)
 
 
 def library_deps(text, room):

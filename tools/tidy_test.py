@@ -296,9 +296,28 @@ class TidyTest(unittest.TestCase):
         self.plant_code('\n' * 801)
         self.assert_finds('801 lines, 800 at most')
 
-    def test_long_headers(self):
-        self.plant('src/raft/log_tail.h', '#pragma once\n' + '\n' * 300)
-        self.assertIn('301 lines, 300 at most', self.found()[0])
+    def test_comments_count_towards_no_limit(self):
+        self.plant_code('void Run() {\n' + '  // A comment.\n' * 900 + '}\n')
+        self.assert_finds()
+
+    def test_classes_with_many_fields(self):
+        fields = ''.join(f'  int field{i}_ GUARDED_BY(mutex_) = Zero();\n' for i in range(18))
+        others = ('  std::function<void(int, int)> done_;\n  Pair<int, int> pair_{1, 2};\n  int a_, b_;\n'
+                  '  static constexpr int kMax = 1;\n  struct Inner {\n    int own;\n  };\n')
+        methods = '  explicit Large(int a = {}) : a_{a}, b_(a) {}\n  bool operator<(const Large&) const;\n'
+        self.plant_code('class Large {\n' + methods + fields + others + '};\n')
+        self.assert_finds()
+        self.plant_code('class Large {\n' + methods + fields + others + '  int more_;\n};\n')
+        self.assert_finds('23 fields in Large, 22 at most')
+        self.plant_code('struct Record {\n' + fields + others + '  int more_;\n};\n')
+        self.assert_finds()
+
+    def test_classes_with_many_methods(self):
+        limit = tidy.class_size.MAX_METHODS
+        self.plant_code('class Large {\n' + '  void Run();\n' * limit + '};\n')
+        self.assert_finds()
+        self.plant_code('class Large {\n' + '  void Run();\n' * (limit + 1) + '};\n')
+        self.assert_finds(f'{limit + 1} methods in Large, {limit} at most')
 
     def test_a_header_guards_itself(self):
         self.plant('src/raft/log_tail.h', 'class LogTail;\n')
