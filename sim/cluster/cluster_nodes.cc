@@ -9,7 +9,7 @@
 namespace rutile::sim {
 namespace {
 
-constexpr Duration kAskAgain = Milliseconds(500);
+constexpr Duration kJoinRetryInterval = Milliseconds(500);
 
 }  // namespace
 
@@ -35,9 +35,10 @@ void Cluster::Order(placement::Command command, std::function<void()> then) {
       });
     });
   }
-  world_.After(kAskAgain, [this, command = std::move(command), then = std::move(then), is_done] {
-    if (!*is_done) Order(command, then);
-  });
+  world_.After(kJoinRetryInterval,
+               [this, command = std::move(command), then = std::move(then), is_done] {
+                 if (!*is_done) Order(command, then);
+               });
 }
 
 void Cluster::Join(std::size_t node) {

@@ -9,7 +9,7 @@ namespace {
 // All nodes are heard of once a second.
 constexpr Duration kMissed = Seconds(3);
 // Longer than it takes while all is well.
-constexpr Duration kPatience = Seconds(2);
+constexpr Duration kHandoverTimeout = Seconds(2);
 // Begun at once: each has the others write down the locks that are in this node's memory.
 constexpr std::size_t kMost = 128;
 
@@ -30,7 +30,7 @@ std::vector<Handover> LeaderHandover::Next(StoreId self, const std::vector<store
     const bool is_up = store.silent_for && *store.silent_for <= kMissed && !store.news.is_stopping;
     if (is_up && Serves(store.state) && store.info.id != self) given[store.info.id] = 0;
   }
-  std::erase_if(begun_, [now](const auto& begun) { return now - begun.second > kPatience; });
+  std::erase_if(begun_, [now](const auto& begun) { return now - begun.second > kHandoverTimeout; });
   const auto rank = [&](StoreId store) { return std::pair(disks[store], given[store]); };
   std::vector<Handover> handovers;
   for (const store::GateState& gate : gates) {

@@ -35,11 +35,12 @@ namespace {
 constexpr Duration kKeepInstalled = Seconds(1);
 
 void Add(const engine::WriteBatch::Change& change, engine::WriteBatch* batch) {
-  using Kind = engine::WriteBatch::Kind;
+  using ChangeKind = engine::WriteBatch::Kind;
   switch (change.kind) {
-    case Kind::kPut: return batch->Put(change.family, change.key, change.value);
-    case Kind::kDelete: return batch->Delete(change.family, change.key);
-    case Kind::kDeleteRange: return batch->DeleteRange(change.family, change.key, change.value);
+    case ChangeKind::kPut: return batch->Put(change.family, change.key, change.value);
+    case ChangeKind::kDelete: return batch->Delete(change.family, change.key);
+    case ChangeKind::kDeleteRange:
+      return batch->DeleteRange(change.family, change.key, change.value);
   }
 }
 
@@ -483,15 +484,15 @@ Result<WriteOutcome> ApplyQueue::ApplySplit(const Entry& entry, Batch& batch) {
 
 // The wider target and the source's tombstone reach the engine in one write, with the position.
 Result<WriteOutcome> ApplyQueue::ApplyMerge(const Entry& entry, Batch& batch) {
-  using Kind = MergeCommand::Kind;
+  using MergeKind = MergeCommand::Kind;
   RUTILE_ASSIGN_OR_RETURN(const MergeCommand command, DecodeMerge(entry.payload.view()));
   std::optional<Region> after = RegionAfter(region_, command);
-  RUTILE_SOMETIMES(!after && command.kind == Kind::kAbsorb, "store: an Absorb comes too late");
+  RUTILE_SOMETIMES(!after && command.kind == MergeKind::kAbsorb, "store: an Absorb comes too late");
   if (!after) return WriteOutcome(RegionError(EpochNotMatch{{region_}}));
-  if (command.kind == Kind::kFreeze || command.kind == Kind::kAbsorb) {
+  if (command.kind == MergeKind::kFreeze || command.kind == MergeKind::kAbsorb) {
     if (auto obstacle = machine_->ObstacleToMerge()) return WriteOutcome(*std::move(obstacle));
   }
-  if (command.kind == Kind::kAbsorb) {
+  if (command.kind == MergeKind::kAbsorb) {
     const Region& source = command.other;
     const Status status = machine_->Absorb(source, batch);
     met_damage_ = false;  // The source is out of the store by now: only a restart brings it back.

@@ -21,7 +21,7 @@
 namespace rutile::store {
 namespace {
 
-constexpr Duration kAskAgain = Seconds(1);
+constexpr Duration kRebuildQueryInterval = Seconds(1);
 // By then a leader knows of what a peer has given up, or that it is silent.
 constexpr Duration kOneAfterTheOther = Seconds(20);
 
@@ -88,7 +88,7 @@ bool Replica::MayStartOver() const {
 void Replica::AskForRebuild() {
   rebuild_.is_asking = !retired_ && rebuild_.is_damaged();
   if (!rebuild_.is_asking) return;
-  parts_.executor.PostAfter(kAskAgain, WhileAlive([this] { AskForRebuild(); }));
+  parts_.executor.PostAfter(kRebuildQueryInterval, WhileAlive([this] { AskForRebuild(); }));
   SendRebuildQuery();
 }
 
