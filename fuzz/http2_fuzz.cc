@@ -27,9 +27,9 @@
 namespace rutile::fuzz {
 namespace {
 
-class Echo final : public rpc::TypedStreamHandler<tikvpb::BatchCommandsRequest> {
+class Echo final : public transport::TypedStreamHandler<tikvpb::BatchCommandsRequest> {
  public:
-  explicit Echo(std::shared_ptr<rpc::StreamSender> sender) : sender_(std::move(sender)) {}
+  explicit Echo(std::shared_ptr<transport::StreamSender> sender) : sender_(std::move(sender)) {}
   void OnTyped(const tikvpb::BatchCommandsRequest& request) override {
     tikvpb::BatchCommandsResponse response;
     *response.mutable_request_ids() = request.request_ids();
@@ -39,7 +39,7 @@ class Echo final : public rpc::TypedStreamHandler<tikvpb::BatchCommandsRequest> 
   void OnClosed(const Status&) override {}
 
  private:
-  std::shared_ptr<rpc::StreamSender> sender_;
+  std::shared_ptr<transport::StreamSender> sender_;
 };
 
 rpc::Methods MakeMethods() {
@@ -52,7 +52,7 @@ rpc::Methods MakeMethods() {
       });
   methods.HandleStream<tikvpb::BatchCommandsRequest>(
       "/tikvpb.Tikv/BatchCommands",
-      [](const std::string&, std::shared_ptr<rpc::StreamSender> sender) {
+      [](const std::string&, std::shared_ptr<transport::StreamSender> sender) {
         return std::make_unique<Echo>(std::move(sender));
       });
   return methods;

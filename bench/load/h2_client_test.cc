@@ -16,9 +16,10 @@ constexpr char kGet[] = "/tikvpb.Tikv/RawGet";
 constexpr char kStream[] = "/tikvpb.Tikv/BatchCommands";
 
 // Answers each message of a stream with the values that were put.
-class EchoHandler final : public rpc::TypedStreamHandler<tikvpb::BatchCommandsRequest> {
+class EchoHandler final : public transport::TypedStreamHandler<tikvpb::BatchCommandsRequest> {
  public:
-  explicit EchoHandler(std::shared_ptr<rpc::StreamSender> sender) : sender_(std::move(sender)) {}
+  explicit EchoHandler(std::shared_ptr<transport::StreamSender> sender)
+      : sender_(std::move(sender)) {}
   void OnTyped(const tikvpb::BatchCommandsRequest& request) override {
     if (request.requests_size() == 0) return sender_->Finish(Status(Code::kNotFound, "enough"));
     tikvpb::BatchCommandsResponse response;
@@ -32,7 +33,7 @@ class EchoHandler final : public rpc::TypedStreamHandler<tikvpb::BatchCommandsRe
   void OnClosed(const Status&) override {}
 
  private:
-  const std::shared_ptr<rpc::StreamSender> sender_;
+  const std::shared_ptr<transport::StreamSender> sender_;
 };
 
 // A server that gives keys back as values; "fail" fails, "hang" is never answered.
@@ -46,7 +47,7 @@ std::unique_ptr<rpc::Server> StartEcho(std::vector<rpc::Done>* hanging = nullptr
         done();
       });
   methods.HandleStream<tikvpb::BatchCommandsRequest>(
-      kStream, [](const std::string&, std::shared_ptr<rpc::StreamSender> sender) {
+      kStream, [](const std::string&, std::shared_ptr<transport::StreamSender> sender) {
         return std::make_unique<EchoHandler>(std::move(sender));
       });
   return rpc::StartLocal(std::move(methods));

@@ -111,9 +111,10 @@ class FakeCluster {
         });
   }
 
-  class Batches final : public rpc::TypedStreamHandler<tikvpb::BatchCommandsRequest> {
+  class Batches final : public transport::TypedStreamHandler<tikvpb::BatchCommandsRequest> {
    public:
-    Batches(FakeCluster& cluster, std::uint64_t store, std::shared_ptr<rpc::StreamSender> sender)
+    Batches(FakeCluster& cluster, std::uint64_t store,
+            std::shared_ptr<transport::StreamSender> sender)
         : cluster_(cluster), store_(store), sender_(std::move(sender)) {}
     void OnTyped(const tikvpb::BatchCommandsRequest& request) override {
       tikvpb::BatchCommandsResponse response;
@@ -146,7 +147,7 @@ class FakeCluster {
    private:
     FakeCluster& cluster_;
     const std::uint64_t store_;
-    const std::shared_ptr<rpc::StreamSender> sender_;
+    const std::shared_ptr<transport::StreamSender> sender_;
   };
 
   // PD refuses whoever does not name its cluster, and whoever asks a member that does not lead.
@@ -205,7 +206,7 @@ class FakeCluster {
                                                              store);
     methods.HandleStream<tikvpb::BatchCommandsRequest>(
         "/tikvpb.Tikv/BatchCommands",
-        [this, store](const std::string&, std::shared_ptr<rpc::StreamSender> sender) {
+        [this, store](const std::string&, std::shared_ptr<transport::StreamSender> sender) {
           return std::make_unique<Batches>(*this, store, std::move(sender));
         });
     return methods;

@@ -33,19 +33,19 @@ using Reply = std::function<void(Status, std::string)>;
 
 // What a server sends on a stream that a client has used for a single call: on the wire there is no
 // difference between the two.
-class OneAnswer final : public rpc::StreamSender {
+class OneAnswer final : public transport::StreamSender {
  public:
   static void Run(const rpc::Methods::Stream& method, const std::string& bytes, Reply send) {
-    const std::unique_ptr<rpc::Message> request(method.received->New());
+    const std::unique_ptr<transport::Message> request(method.received->New());
     RUTILE_CHECK(request->ParseFromString(bytes), request->GetTypeName());
-    const std::unique_ptr<rpc::StreamHandler> handler =
+    const std::unique_ptr<transport::StreamHandler> handler =
         method.open("a client", std::make_shared<OneAnswer>(std::move(send)));
     handler->OnMessage(*request);
     handler->OnHalfClosed();
   }
 
   explicit OneAnswer(Reply send) : send_(std::move(send)) {}
-  std::size_t Send(const rpc::Message& message) override {
+  std::size_t Send(const transport::Message& message) override {
     answer_ = message.SerializeAsString();
     return 0;
   }
@@ -86,8 +86,8 @@ class ServerCall final : public rpc::Done::Call {
     send_(std::move(status), std::move(bytes));
   }
 
-  const std::unique_ptr<rpc::Message> request_;
-  const std::unique_ptr<rpc::Message> response_;
+  const std::unique_ptr<transport::Message> request_;
+  const std::unique_ptr<transport::Message> response_;
   const Reply send_;
 };
 

@@ -15,7 +15,7 @@ namespace rutile::client {
 
 // The threads go last, and that of the connections first: what it destroys may post to the other.
 struct Client::Parts {
-  Parts(const ClientOptions& options, std::shared_ptr<const rpc::TlsContext> tls_context)
+  Parts(const ClientOptions& options, std::shared_ptr<const transport::TlsContext> tls_context)
       : tls(std::move(tls_context)),
         token(options.token),
         raw(options.raw, NewConnect(), clock, executor),
@@ -28,12 +28,12 @@ struct Client::Parts {
   Connect NewConnect() {
     return [this](const std::string& address) {
       // More often servers of others take for an attack.
-      return rpc::NewH2Channel(address, loop,
-                               {.keepalive_interval = Seconds(10), .tls = tls, .token = token});
+      return transport::NewH2Channel(
+          address, loop, {.keepalive_interval = Seconds(10), .tls = tls, .token = token});
     };
   }
 
-  const std::shared_ptr<const rpc::TlsContext> tls;
+  const std::shared_ptr<const transport::TlsContext> tls;
   const std::string token;
   const posix::BootClock clock = {};
   SeededRandom random{posix::RandomSeed()};
@@ -50,15 +50,15 @@ Result<std::unique_ptr<Client>> Client::Open(ClientOptions options) {
                   "no endpoint is given: name nodes of the cluster, as host:port");
   }
   for (const std::string& endpoint : options.endpoints) {
-    RUTILE_RETURN_IF_ERROR(rpc::CheckListenAddress(endpoint).WithContext("endpoint"));
+    RUTILE_RETURN_IF_ERROR(transport::CheckListenAddress(endpoint).WithContext("endpoint"));
   }
   if (!std::ranges::all_of(options.token, [](char c) { return c > ' ' && c <= '~'; })) {
     return Status(Code::kInvalidArgument, "a token is one word of printable ASCII");
   }
-  std::shared_ptr<const rpc::TlsContext> tls;
+  std::shared_ptr<const transport::TlsContext> tls;
   if (!options.tls.empty()) {
-    RUTILE_ASSIGN_OR_RETURN(tls,
-                            rpc::TlsContext::Load(options.tls, rpc::TlsContext::Side::kClient));
+    RUTILE_ASSIGN_OR_RETURN(
+        tls, transport::TlsContext::Load(options.tls, transport::TlsContext::Side::kClient));
   }
   options.raw.endpoints = options.endpoints;
   options.txn.endpoints = options.endpoints;

@@ -49,7 +49,7 @@ class Cluster {
         });
     // As PD has it: a stream, and for nobody who does not name the cluster.
     methods.HandleStream<pdpb::TsoRequest>(
-        "/pdpb.PD/Tso", [](const std::string&, std::shared_ptr<rpc::StreamSender> sender) {
+        "/pdpb.PD/Tso", [](const std::string&, std::shared_ptr<transport::StreamSender> sender) {
           return rpc::NewTsoStream(
               [](std::uint32_t, placement::Placement::TimestampDone done) {
                 done(placement::Timestamp{.physical_ms = 4711});

@@ -11,7 +11,7 @@
 
 namespace rutile::cmd {
 
-using rpc::TlsContext;
+using transport::TlsContext;
 
 Result<std::unique_ptr<CertificateWatch>> CertificateWatch::Load(const client::TlsFiles& files,
                                                                  Logger& logger) {
@@ -19,7 +19,7 @@ Result<std::unique_ptr<CertificateWatch>> CertificateWatch::Load(const client::T
   watch->in_use_ = watch->Contents();
   RUTILE_ASSIGN_OR_RETURN(watch->server_, TlsContext::Load(files, TlsContext::Side::kServer));
   RUTILE_ASSIGN_OR_RETURN(watch->client_, TlsContext::Load(files, TlsContext::Side::kClient));
-  watch->expiry_ = rpc::ExpiryOfCertificate(files.cert);
+  watch->expiry_ = transport::ExpiryOfCertificate(files.cert);
   return watch;
 }
 
@@ -47,10 +47,10 @@ Status CertificateWatch::Reload(const std::string& address) {
   RUTILE_ASSIGN_OR_RETURN(const auto client, TlsContext::Load(files_, TlsContext::Side::kClient));
   RUTILE_ASSIGN_OR_RETURN(const HostPort dialled, ParseHostPort(address));
   RUTILE_RETURN_IF_ERROR(
-      rpc::CheckCertificate(files_.cert, dialled.host, posix::PosixClock().WallMillis()));
+      transport::CheckCertificate(files_.cert, dialled.host, posix::PosixClock().WallMillis()));
   server_->SwapWith(*server);
   client_->SwapWith(*client);
-  expiry_ = rpc::ExpiryOfCertificate(files_.cert);
+  expiry_ = transport::ExpiryOfCertificate(files_.cert);
   return {};
 }
 

@@ -19,8 +19,8 @@ class CertificateWatch {
   static Result<std::unique_ptr<CertificateWatch>> Load(const client::TlsFiles& files,
                                                         Logger& logger);
 
-  std::shared_ptr<const rpc::TlsContext> server() const { return server_; }
-  std::shared_ptr<const rpc::TlsContext> client() const { return client_; }
+  std::shared_ptr<const transport::TlsContext> server() const { return server_; }
+  std::shared_ptr<const transport::TlsContext> client() const { return client_; }
   // Of the certificate in use, in seconds since 1970. Any thread.
   std::int64_t expiry() const { return expiry_; }
   // In Prometheus' text format; 0 stands for a node without one.
@@ -39,8 +39,8 @@ class CertificateWatch {
 
   const client::TlsFiles files_;
   Logger& logger_;
-  std::shared_ptr<rpc::TlsContext> server_;
-  std::shared_ptr<rpc::TlsContext> client_;
+  std::shared_ptr<transport::TlsContext> server_;
+  std::shared_ptr<transport::TlsContext> client_;
   std::atomic<std::int64_t> expiry_ = 0;
   std::string in_use_;  // See Contents().
   std::string last_error_;

@@ -19,7 +19,7 @@ constexpr char kSettingsFile[] = "SETTINGS";
 constexpr std::string_view kSettingsMagic = "rutile-settings 1\n";
 
 bool HasShownSecret(const rpc::Done& done) {
-  const std::shared_ptr<const rpc::Caller> caller = done.caller();
+  const std::shared_ptr<const transport::Caller> caller = done.caller();
   return caller != nullptr && rpc::Guard::IsNode(*caller);
 }
 

@@ -86,7 +86,7 @@ constexpr Duration kPlacementPoll = Milliseconds(50);
 
 // Between nodes something is always said. After a cut, the system's own retries come ever more
 // seldom: a new connection is there sooner.
-rpc::ChannelOptions PeerChannel(rpc::ChannelOptions options) {
+transport::ChannelOptions PeerChannel(transport::ChannelOptions options) {
   options.keepalive_interval = Seconds(1);
   options.keepalive_timeout = Seconds(2);
   return options;
@@ -189,7 +189,7 @@ class Server::Parts {
   std::unique_ptr<DirectoryLock> lock_;
   std::unique_ptr<DataEncryption> encryption_;      // Null: the data are not encrypted.
   std::unique_ptr<CertificateWatch> certificates_;  // Null: connections are not.
-  rpc::ChannelOptions to_nodes_;
+  transport::ChannelOptions to_nodes_;
   std::unique_ptr<rpc::Guard> guard_;
   rpc::SlowRequests slow_{logger_, clock_};
   rpc::UnsupportedCalls unsupported_{logger_};
@@ -248,7 +248,7 @@ Status Server::Parts::Start(const Process& process) {
   RUTILE_ASSIGN_OR_RETURN(lock_, files_.Lock("LOCK"));
   RUTILE_RETURN_IF_ERROR(Secure(process));
   RUTILE_RETURN_IF_ERROR(FindCluster(process));
-  if (certificates_ == nullptr && !rpc::IsLoopback(options_.listen)) {
+  if (certificates_ == nullptr && !transport::IsLoopback(options_.listen)) {
     // Also at the level of errors.
     logger_.Write(LogLevel::kWarn, __FILE__, __LINE__,
                   "this node listens beyond this machine without TLS: whoever reaches it sees what "
@@ -489,12 +489,12 @@ void Server::Parts::MakeTransport() {
   transport_ = std::make_unique<rpc::PeerTransport>(
       std::move(options), clock_, threads_.region_loop(),
       std::make_unique<SeededRandom>(random_.Next()), [this](const std::string& address) {
-        return rpc::NewH2Channel(address, threads_.region_loop(), PeerChannel(to_nodes_));
+        return transport::NewH2Channel(address, threads_.region_loop(), PeerChannel(to_nodes_));
       });
   lease_guard_ =
       std::make_unique<store::LeaseGuard>(*transport_, ElectionTimeout(), clock_, logger_);
   transport_->SendBulkBy(threads_.bulk_loop(), [this](const std::string& address) {
-    return rpc::NewH2Channel(address, threads_.bulk_loop(), PeerChannel(to_nodes_));
+    return transport::NewH2Channel(address, threads_.bulk_loop(), PeerChannel(to_nodes_));
   });
   for (const placement::Member& member : cluster_.members) {
     transport_->SetAddress(member.store, member.address);
@@ -504,7 +504,7 @@ void Server::Parts::MakeTransport() {
 // Before the node takes part: others could not reach it.
 Status Server::Parts::AwaitOwnName(const Process& process) {
   for (Duration waited{0};; waited += kNamePoll) {
-    Status status = rpc::CheckNameIsHere(options_.listen);
+    Status status = transport::CheckNameIsHere(options_.listen);
     if (status.ok() || !process.pause) return status;
     if (waited % kReminder == Duration(0)) {
       RUTILE_LOG(logger_, kWarn,
@@ -671,7 +671,7 @@ std::vector<std::string> Server::Parts::NodeAddresses() const {
 
 client::Connect Server::Parts::ClientConnect() {
   return [this](const std::string& address) {
-    return rpc::NewH2Channel(address, threads_.client_loop(), to_nodes_);
+    return transport::NewH2Channel(address, threads_.client_loop(), to_nodes_);
   };
 }
 

@@ -8,7 +8,7 @@ namespace google::protobuf {
 class MessageLite;
 }  // namespace google::protobuf
 
-namespace rutile::rpc {
+namespace rutile::transport {
 
 // Who makes a call, with his rights as they are now. Safe from any thread.
 class Caller {
@@ -26,4 +26,4 @@ class Caller {
   virtual bool MayRead(std::string_view key) const = 0;
 };
 
-}  // namespace rutile::rpc
+}  // namespace rutile::transport

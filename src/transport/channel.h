@@ -10,7 +10,7 @@
 #include "client/channel.h"
 #include "transport/stream.h"
 
-namespace rutile::rpc {
+namespace rutile::transport {
 
 class TlsContext;
 
@@ -50,4 +50,4 @@ class Channel : public client::Channel {
                                                    std::unique_ptr<StreamHandler> handler) = 0;
 };
 
-}  // namespace rutile::rpc
+}  // namespace rutile::transport

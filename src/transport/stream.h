@@ -9,7 +9,7 @@
 #include "base/status.h"
 #include "transport/caller.h"
 
-namespace rutile::rpc {
+namespace rutile::transport {
 
 using Message = google::protobuf::MessageLite;
 
@@ -87,4 +87,4 @@ class TypedStreamHandler : public StreamHandler {
 using StreamFactory = std::function<std::unique_ptr<StreamHandler>(
     const std::string& peer, std::shared_ptr<StreamSender> sender)>;
 
-}  // namespace rutile::rpc
+}  // namespace rutile::transport

@@ -291,7 +291,7 @@ class Client {
   }
 
   const Target& cluster_;
-  std::vector<std::unique_ptr<rpc::Channel>> channels_;
+  std::vector<std::unique_ptr<transport::Channel>> channels_;
   std::map<std::string, std::uint64_t> regions_;  // The region of each key in use, as last known.
   Record& record_;
   const Instant begin_;
@@ -341,7 +341,8 @@ class Contents {
   static constexpr int kMaxScanFailures = 50;
 
   // Reads pairs from `**next` on and advances it. It is empty after the last pair.
-  Status ReadSome(const Target& cluster, rpc::Channel& channel, std::optional<std::string>* next) {
+  Status ReadSome(const Target& cluster, transport::Channel& channel,
+                  std::optional<std::string>* next) {
     const std::optional<metapb::Region> region = cluster.FindRegion(channel, **next);
     if (!region) return Status(Code::kUnavailable, "placement does not answer");
     kvrpcpb::RawScanRequest request;

@@ -26,7 +26,7 @@ Target::Target() {
                                 .cert = FromEnvironment("RUTILE_TLS_CERT"),
                                 .key = FromEnvironment("RUTILE_TLS_KEY")};
   if (!tls.empty())
-    options_.tls = rpc::TlsContext::Load(tls, rpc::TlsContext::Side::kClient).value();
+    options_.tls = transport::TlsContext::Load(tls, transport::TlsContext::Side::kClient).value();
   std::ifstream(FromEnvironment("RUTILE_TOKEN_FILE")) >> options_.token;
   if (FromEnvironment("RUTILE_API_VERSION") == "v2") {
     first_key_ = codec::KeyspacePrefix(codec::KeyMode::kRaw, 0);
@@ -34,15 +34,15 @@ Target::Target() {
   }
 }
 
-std::unique_ptr<rpc::Channel> Target::Connect(const std::string& node) const {
-  return rpc::NewH2Channel(node, rpc::SharedClientLoop(), options_);
+std::unique_ptr<transport::Channel> Target::Connect(const std::string& node) const {
+  return transport::NewH2Channel(node, transport::SharedClientLoop(), options_);
 }
 
 void Target::Address(kvrpcpb::Context* context) const {
   if (has_keyspaces()) context->set_api_version(kvrpcpb::V2);
 }
 
-std::optional<metapb::Region> Target::FindRegion(rpc::Channel& channel,
+std::optional<metapb::Region> Target::FindRegion(transport::Channel& channel,
                                                  const std::string& key) const {
   pdpb::GetRegionRequest request;
   request.set_region_key(has_keyspaces() ? codec::EncodeMemcomparable(key) : key);

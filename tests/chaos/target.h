@@ -16,7 +16,7 @@ class Target {
  public:
   Target();
 
-  std::unique_ptr<rpc::Channel> Connect(const std::string& node) const;
+  std::unique_ptr<transport::Channel> Connect(const std::string& node) const;
   // Fills in the API version of a request.
   void Address(kvrpcpb::Context* context) const;
 
@@ -25,14 +25,15 @@ class Target {
   const std::string& end_key() const { return end_key_; }
 
   // Asks placement for the region of `key`. Returns nothing if there is no answer.
-  std::optional<metapb::Region> FindRegion(rpc::Channel& channel, const std::string& key) const;
+  std::optional<metapb::Region> FindRegion(transport::Channel& channel,
+                                           const std::string& key) const;
   // Returns the key at which `region` ends, or an empty string if it is the last region.
   std::string EndOf(const metapb::Region& region) const;
 
  private:
   bool has_keyspaces() const { return !first_key_.empty(); }
 
-  rpc::ChannelOptions options_;
+  transport::ChannelOptions options_;
   std::string first_key_;
   std::string end_key_;
 };

@@ -76,7 +76,7 @@ Status CheckPortsAreFree(const std::vector<Node>& nodes) {
   for (const Node& node : nodes) {
     for (const int port : {node.port, node.status_port}) {
       if (FreePort(port).ok()) continue;
-      const Status why = rpc::ExplainBindFailure("127.0.0.1:" + std::to_string(port));
+      const Status why = transport::ExplainBindFailure("127.0.0.1:" + std::to_string(port));
       return Status(Code::kFailedPrecondition,
                     "node " + node.name + " " + std::string(why.message()) +
                         "; stop what uses that port, or choose other ports with --base-port");
@@ -176,7 +176,7 @@ Status CheckStillRunning(std::vector<Node>& nodes, const std::string& dir) {
 Status WaitListening(std::vector<Node>& nodes, const std::string& dir, const sigset_t& signals) {
   const timespec pause{.tv_sec = 0, .tv_nsec = 50'000'000};
   for (const Node& node : nodes) {
-    while (!rpc::AcceptsConnections(node.address(), Seconds(1))) {
+    while (!transport::AcceptsConnections(node.address(), Seconds(1))) {
       RUTILE_RETURN_IF_ERROR(CheckStillRunning(nodes, dir));
       if (::sigtimedwait(&signals, nullptr, &pause) > 0) {
         return Status(Code::kUnavailable, "interrupted");

@@ -46,7 +46,7 @@ Status CheckOwnCertificate(const ServerOptions& server, bool is_strict) {
   if (server.tls.cert.empty() || server.advertise.empty()) return {};
   RUTILE_ASSIGN_OR_RETURN(const HostPort dialled, ParseHostPort(server.advertise));
   Status status =
-      rpc::CheckCertificate(server.tls.cert, dialled.host, posix::PosixClock().WallMillis());
+      transport::CheckCertificate(server.tls.cert, dialled.host, posix::PosixClock().WallMillis());
   if (status.code() != Code::kUnavailable || is_strict) {
     if (status.ok()) return {};
     return Status(Code::kInvalidArgument, status.message()).WithContext("TLS");
@@ -58,7 +58,7 @@ Status CheckOwnCertificate(const ServerOptions& server, bool is_strict) {
 Status CheckFiles(const ServerOptions& server, bool is_strict) {
   if (!server.tls.empty()) {
     RUTILE_RETURN_IF_ERROR(
-        rpc::TlsContext::Load(server.tls, rpc::TlsContext::Side::kServer).status());
+        transport::TlsContext::Load(server.tls, transport::TlsContext::Side::kServer).status());
   }
   RUTILE_RETURN_IF_ERROR(ReadSecrets(server.secret_file).status().WithContext("--secret-file"));
   if (!server.encryption_key_file.empty()) {

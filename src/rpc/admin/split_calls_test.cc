@@ -67,7 +67,7 @@ class SplitCallsTest : public ::testing::Test {
                         node_.node().splitter().Split(header, std::move(keys), std::move(done));
                       }};
   std::unique_ptr<Server> server_;
-  std::unique_ptr<Channel> channel_;
+  std::unique_ptr<transport::Channel> channel_;
 };
 
 TEST_F(SplitCallsTest, RegionsBeginWhereItIsAsked) {

@@ -59,7 +59,7 @@ std::optional<HttpResponse> DecompressRequest(std::size_t max_bytes, HttpRequest
   if (coding != "gzip" && coding != "deflate") {
     return HttpMessage(415, "the supported values of Content-Encoding are gzip and deflate");
   }
-  Inflater inflater;
+  transport::Inflater inflater;
   std::string body;
   std::string_view rest = request->body;
   while (!inflater.has_ended()) {

@@ -18,7 +18,8 @@ constexpr Duration kDrainTimeout = Seconds(2);
 }  // namespace
 
 Http1Connection::Http1Connection(posix::EventLoop& loop, const HttpLimits& limits,
-                                 AcceptedSocket socket, std::shared_ptr<void> reservation)
+                                 transport::AcceptedSocket socket,
+                                 std::shared_ptr<void> reservation)
     : loop_(loop),
       limits_(limits),
       socket_(std::move(socket)),

@@ -32,8 +32,8 @@ class Http1Connection final : public posix::EventLoop::Watcher,
   };
 
   // `reservation` is released with the connection, and may be null.
-  Http1Connection(posix::EventLoop& loop, const HttpLimits& limits, AcceptedSocket socket,
-                  std::shared_ptr<void> reservation);
+  Http1Connection(posix::EventLoop& loop, const HttpLimits& limits,
+                  transport::AcceptedSocket socket, std::shared_ptr<void> reservation);
   ~Http1Connection() override;
   Http1Connection(const Http1Connection&) = delete;
   Http1Connection& operator=(const Http1Connection&) = delete;
@@ -60,7 +60,7 @@ class Http1Connection final : public posix::EventLoop::Watcher,
 
   posix::EventLoop& loop_;
   const HttpLimits limits_;
-  AcceptedSocket socket_;
+  transport::AcceptedSocket socket_;
   const std::shared_ptr<void> reservation_;
   Callbacks callbacks_;
   posix::EventLoop::WatchId watch_ = 0;

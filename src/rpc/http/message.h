@@ -42,7 +42,7 @@ struct HttpResponse {
   int status = 200;
   std::string content_type = kJsonContent;
   std::string body = {};
-  Metadata headers = {};
+  transport::Metadata headers = {};
 };
 
 // Returns a response whose body is `text` as a JSON string, which is how PD reports both errors and

@@ -55,7 +55,7 @@ void HttpServer::Stop() {
   loop_.Shutdown();
 }
 
-void HttpServer::Adopt(AcceptedSocket socket, std::shared_ptr<void> reservation) {
+void HttpServer::Adopt(transport::AcceptedSocket socket, std::shared_ptr<void> reservation) {
   auto connection =
       std::make_shared<Http1Connection>(loop_, limits_, std::move(socket), std::move(reservation));
   // A listener on this loop accepts a whole burst in one go. The limit must apply to each socket

@@ -49,7 +49,7 @@ class HttpServer {
   posix::EventLoop& loop() { return loop_; }
 
   // Serves HTTP/1 on `socket`. `reservation` is released when the socket is closed.
-  void Adopt(AcceptedSocket socket, std::shared_ptr<void> reservation = nullptr);
+  void Adopt(transport::AcceptedSocket socket, std::shared_ptr<void> reservation = nullptr);
   // Answers a complete request. HTTP/2 streams enter here.
   void Handle(HttpRequest request, const Reply& reply);
   // Waits for the handlers that are running, and closes all connections. Idempotent.

@@ -110,7 +110,7 @@ TEST_F(HttpServerTest, ResponsesAreCompressedOnlyOnRequest) {
   const TestHttpReply reply = Echo(body, "Accept-Encoding: br, GZIP;q=0.5\r\n");
   EXPECT_THAT(reply.head, HasSubstr("Content-Encoding: gzip\r\n"));
   std::string inflated;
-  ASSERT_TRUE(Inflater().Step(reply.body, &inflated).ok());
+  ASSERT_TRUE(transport::Inflater().Step(reply.body, &inflated).ok());
   EXPECT_EQ(inflated, body);
   EXPECT_EQ(Echo(body, "Accept-Encoding: gzip; q=0.0\r\n").body, body);
   EXPECT_EQ(Echo(body).body, body);

@@ -31,11 +31,11 @@ std::optional<HttpResponse> RejectBrowser(const HttpRequest& request) {
 
 std::optional<HttpResponse> AuthorizeHttp(Guard& guard, const HttpRequest& request,
                                           std::string_view method) {
-  const auto caller =
-      guard.CallerOf({.peer = request.peer,
-                      .token = std::string(BearerToken(request.Header(kAuthorization))),
-                      .certificate = request.certificate});
-  const std::optional<Caller::Denial> denial = caller->Admit(method, nullptr);
+  const auto caller = guard.CallerOf(
+      {.peer = request.peer,
+       .token = std::string(transport::BearerToken(request.Header(transport::kAuthorization))),
+       .certificate = request.certificate});
+  const std::optional<transport::Caller::Denial> denial = caller->Admit(method, nullptr);
   if (!denial) return std::nullopt;
   if (!denial->is_unknown) return HttpMessage(403, denial->why);
   HttpResponse response = HttpMessage(401, denial->why);

@@ -157,10 +157,10 @@ class PeerTransport::Peer {
   std::string address_ GUARDED_BY(mutex_);
   State state_ GUARDED_BY(mutex_) = State::kIdle;
   std::uint64_t generation_ GUARDED_BY(mutex_) = 0;  // Of the current stream, or the last.
-  std::unique_ptr<Channel> channel_ GUARDED_BY(mutex_);
-  std::shared_ptr<StreamSender> sender_ GUARDED_BY(mutex_);  // Null unless kOpen.
-  bool writing_ GUARDED_BY(mutex_) = false;                  // A batch is with the stream.
-  bool gathering_ GUARDED_BY(mutex_) = false;                // SendBatch is going to run.
+  std::unique_ptr<transport::Channel> channel_ GUARDED_BY(mutex_);
+  std::shared_ptr<transport::StreamSender> sender_ GUARDED_BY(mutex_);  // Null unless kOpen.
+  bool writing_ GUARDED_BY(mutex_) = false;    // A batch is with the stream.
+  bool gathering_ GUARDED_BY(mutex_) = false;  // SendBatch is going to run.
   std::deque<std::string> waiting_ GUARDED_BY(mutex_);
   std::size_t waiting_bytes_ GUARDED_BY(mutex_) = 0;
   // The last introduction that was sent on the current stream.
@@ -169,7 +169,7 @@ class PeerTransport::Peer {
 };
 
 // Our end of a stream to a store.
-class PeerTransport::Outgoing final : public TypedStreamHandler<PeerDone> {
+class PeerTransport::Outgoing final : public transport::TypedStreamHandler<PeerDone> {
  public:
   Outgoing(std::shared_ptr<Peer> peer, std::uint64_t generation)
       : peer_(std::move(peer)), generation_(generation) {}
@@ -183,9 +183,10 @@ class PeerTransport::Outgoing final : public TypedStreamHandler<PeerDone> {
 };
 
 // Our end of a stream from a store.
-class PeerTransport::Incoming final : public TypedStreamHandler<PeerBatch> {
+class PeerTransport::Incoming final : public transport::TypedStreamHandler<PeerBatch> {
  public:
-  Incoming(std::shared_ptr<Shared> shared, std::string from, std::shared_ptr<StreamSender> sender)
+  Incoming(std::shared_ptr<Shared> shared, std::string from,
+           std::shared_ptr<transport::StreamSender> sender)
       : shared_(std::move(shared)), from_(std::move(from)), sender_(std::move(sender)) {}
 
   void OnTyped(const PeerBatch& batch) override {
@@ -237,7 +238,7 @@ class PeerTransport::Incoming final : public TypedStreamHandler<PeerBatch> {
 
   const std::shared_ptr<Shared> shared_;
   const std::string from_;
-  const std::shared_ptr<StreamSender> sender_;
+  const std::shared_ptr<transport::StreamSender> sender_;
   bool refused_ = false;
 };
 
@@ -269,7 +270,7 @@ void PeerTransport::Peer::Send(const std::shared_ptr<Peer>& peer, std::string me
 }
 
 void PeerTransport::Peer::SendBatch(const std::shared_ptr<Peer>& peer) {
-  std::shared_ptr<StreamSender> sender;
+  std::shared_ptr<transport::StreamSender> sender;
   std::optional<PeerBatch> batch;
   {
     MutexLock lock(peer->mutex_);
@@ -311,8 +312,8 @@ void PeerTransport::Peer::Open(const std::shared_ptr<Peer>& peer, std::uint64_t 
                                const std::string& address) {
   Bump(peer->shared_->counters.streams_opened);
   // A new channel each time: an old one would wait for a time of its own before it connects again.
-  std::unique_ptr<Channel> channel = peer->lane_.connect(address);
-  std::shared_ptr<StreamSender> sender = channel->OpenStream(
+  std::unique_ptr<transport::Channel> channel = peer->lane_.connect(address);
+  std::shared_ptr<transport::StreamSender> sender = channel->OpenStream(
       kMethod, PeerDone::default_instance(), std::make_unique<Outgoing>(peer, generation));
   std::optional<PeerBatch> batch;
   bool current = false;
@@ -333,7 +334,7 @@ void PeerTransport::Peer::Open(const std::shared_ptr<Peer>& peer, std::uint64_t 
 }
 
 void PeerTransport::Peer::OnDrained(const std::shared_ptr<Peer>& peer, std::uint64_t generation) {
-  std::shared_ptr<StreamSender> sender;
+  std::shared_ptr<transport::StreamSender> sender;
   std::optional<PeerBatch> batch;
   {
     MutexLock lock(peer->mutex_);
@@ -352,7 +353,7 @@ void PeerTransport::Peer::OnClosed(const std::shared_ptr<Peer>& peer, std::uint6
   const Report report(shared);
   if (report.too_late()) return;
   Duration backoff = shared.options.backoff_max;
-  std::unique_ptr<Channel> channel;
+  std::unique_ptr<transport::Channel> channel;
   bool is_out_of_reach = false;
   {
     MutexLock lock(peer->mutex_);
@@ -400,8 +401,8 @@ void PeerTransport::Peer::OnBackoffOver(const std::shared_ptr<Peer>& peer) {
 }
 
 void PeerTransport::Peer::Stop() {
-  std::unique_ptr<Channel> channel;
-  std::shared_ptr<StreamSender> sender;
+  std::unique_ptr<transport::Channel> channel;
+  std::shared_ptr<transport::StreamSender> sender;
   {
     MutexLock lock(mutex_);
     state_ = State::kStopped;
@@ -435,7 +436,8 @@ PeerTransport::~PeerTransport() {
 
 void PeerTransport::Register(Methods& methods) {
   methods.HandleStream<PeerBatch>(
-      kMethod, [shared = shared_](const std::string& from, std::shared_ptr<StreamSender> sender) {
+      kMethod,
+      [shared = shared_](const std::string& from, std::shared_ptr<transport::StreamSender> sender) {
         return std::make_unique<Incoming>(shared, from, std::move(sender));
       });
 }

@@ -70,7 +70,8 @@ class PeerTransport final : public Transport {
     std::uint64_t streams_opened = 0;
     std::uint64_t streams_refused = 0;  // Incoming, of another cluster or for another store.
   };
-  using ChannelFactory = std::function<std::unique_ptr<Channel>(const std::string& address)>;
+  using ChannelFactory =
+      std::function<std::unique_ptr<transport::Channel>(const std::string& address)>;
 
   // `clock` and `executor` outlive this; `random` is drawn from here only. The executor, best that
   // of the senders, serves to gather and to wait.

@@ -42,7 +42,7 @@ class CallTest : public ::testing::TestWithParam<Ends> {
   }
 
   std::unique_ptr<Server> server_;
-  std::unique_ptr<Channel> channel_;
+  std::unique_ptr<transport::Channel> channel_;
 };
 
 TEST_P(CallTest, AnswerComesBack) {

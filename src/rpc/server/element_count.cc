@@ -76,7 +76,7 @@ class ElementCounter {
 
 }  // namespace
 
-Status CheckElementCount(const Message& prototype, std::string_view encoded,
+Status CheckElementCount(const transport::Message& prototype, std::string_view encoded,
                          std::size_t max_elements) {
   // Each element takes at least one byte, so nearly all requests return here.
   if (encoded.size() <= max_elements) return {};

@@ -15,7 +15,7 @@ namespace rutile::rpc {
 //
 // Returns kResourceExhausted if there are more than `max_elements`. A malformed message may pass;
 // the parser rejects it. `prototype` must have a descriptor, as all messages in proto/ do.
-Status CheckElementCount(const Message& prototype, std::string_view encoded,
+Status CheckElementCount(const transport::Message& prototype, std::string_view encoded,
                          std::size_t max_elements);
 
 }  // namespace rutile::rpc

@@ -38,7 +38,7 @@ void ForwardedCall::Say(std::string_view bytes) {
   } else {
     early_ += bytes;
   }
-  const std::shared_ptr<H2Stream> client = client_.lock();
+  const std::shared_ptr<transport::H2Stream> client = client_.lock();
   if (client != nullptr && unsent() + early_.size() > kMostUnsent) client->PauseReading();
 }
 
@@ -48,7 +48,7 @@ void ForwardedCall::End() {
 }
 
 void ForwardedCall::Begin() {
-  const std::shared_ptr<H2Stream> client = client_.lock();
+  const std::shared_ptr<transport::H2Stream> client = client_.lock();
   if (client == nullptr || !client->is_open()) return Reset();
   if (!early_.empty()) Write(std::move(early_));
   early_.clear();
@@ -60,7 +60,7 @@ void ForwardedCall::GiveUp(const Status& why) {
 }
 
 bool ForwardedCall::TakeRaw(std::string_view bytes) {
-  const std::shared_ptr<H2Stream> client = client_.lock();
+  const std::shared_ptr<transport::H2Stream> client = client_.lock();
   if (client == nullptr) return true;
   client->Write(std::string(bytes));
   if (client->unsent() > kMostUnsent) PauseReading();
@@ -76,7 +76,7 @@ void ForwardedCall::OnHeader(std::string_view name, std::string_view value) {
 }
 
 void ForwardedCall::OnHeaders() {
-  const std::shared_ptr<H2Stream> client = client_.lock();
+  const std::shared_ptr<transport::H2Stream> client = client_.lock();
   if (client != nullptr && code_.empty()) client->StartResponse();
 }
 
@@ -85,17 +85,17 @@ void ForwardedCall::OnDrained() {
 }
 
 void ForwardedCall::OnClosed(const Status& lost) {
-  const std::shared_ptr<H2Stream> client = client_.lock();
+  const std::shared_ptr<transport::H2Stream> client = client_.lock();
   if (client == nullptr) return;
   if (!code_.empty()) return client->EndWithCode(code_, message_);
   GiveUp(Status(Code::kUnavailable, lost.ok() ? "the node that was asked has ended the call"
                                               : std::string(lost.message())));
 }
 
-class Forwarder::Link final : public H2Connection {
+class Forwarder::Link final : public transport::H2Connection {
  public:
   Link(posix::EventLoop& loop, const Options& options, std::shared_ptr<std::size_t> address)
-      : H2Connection(loop, options, false), address_(std::move(address)) {}
+      : transport::H2Connection(loop, options, false), address_(std::move(address)) {}
 
   bool takes_more() const { return is_open() && !leaving_; }
 
@@ -113,38 +113,42 @@ class Forwarder::Link final : public H2Connection {
 };
 
 void Forwarder::Pass(const std::string& node, const std::string& path, Duration timeout,
-                     const Metadata& metadata, const std::shared_ptr<ForwardedCall>& call) {
+                     const transport::Metadata& metadata,
+                     const std::shared_ptr<ForwardedCall>& call) {
   const auto begin = [node, path, timeout, metadata, call](Link& link) {
     link.Request(node, path, timeout, metadata, call);
     call->Begin();
   };
   const std::shared_ptr<Link> known = ways_[node].link.lock();
   if (known != nullptr && known->takes_more()) return begin(*known);
-  Resolve(node, loop_,
-          [this, open = open_, node, call, begin](const Result<std::vector<SocketAddress>>& found) {
-            if (!*open) return;
-            if (!found.ok()) return call->GiveUp(found.status());
-            // Somebody else may have been quicker.
-            std::shared_ptr<Link> link = ways_[node].link.lock();
-            if (link == nullptr || !link->takes_more()) link = Connect(node, found.value());
-            if (link != nullptr) return begin(*link);
-            call->GiveUp(Status(Code::kUnavailable, node + " cannot be reached from this node"));
-          });
+  transport::Resolve(
+      node, loop_,
+      [this, open = open_, node, call,
+       begin](const Result<std::vector<transport::SocketAddress>>& found) {
+        if (!*open) return;
+        if (!found.ok()) return call->GiveUp(found.status());
+        // Somebody else may have been quicker.
+        std::shared_ptr<Link> link = ways_[node].link.lock();
+        if (link == nullptr || !link->takes_more()) link = Connect(node, found.value());
+        if (link != nullptr) return begin(*link);
+        call->GiveUp(Status(Code::kUnavailable, node + " cannot be reached from this node"));
+      });
 }
 
-std::shared_ptr<Forwarder::Link> Forwarder::Connect(const std::string& node,
-                                                    const std::vector<SocketAddress>& addresses) {
-  const Result<HostAndPort> parts = SplitAddress(node);
+std::shared_ptr<Forwarder::Link> Forwarder::Connect(
+    const std::string& node, const std::vector<transport::SocketAddress>& addresses) {
+  const Result<transport::HostAndPort> parts = transport::SplitAddress(node);
   Way& way = ways_[node];
   for (std::size_t i = 0; i < addresses.size(); ++i) {
-    const Result<int> socket = BeginConnect(addresses[(*way.first + i) % addresses.size()]);
+    const Result<int> socket =
+        transport::BeginConnect(addresses[(*way.first + i) % addresses.size()]);
     if (!socket.ok()) continue;
     auto link = std::make_shared<Link>(
         loop_,
-        H2Connection::Options{.keepalive_interval = Seconds(2),
-                              .keepalive_timeout = Seconds(3),
-                              .tls = options_.tls,
-                              .host = parts.ok() ? parts.value().host : node},
+        transport::H2Connection::Options{.keepalive_interval = Seconds(2),
+                                         .keepalive_timeout = Seconds(3),
+                                         .tls = options_.tls,
+                                         .host = parts.ok() ? parts.value().host : node},
         way.first);
     link->Start(socket.value(), node);
     way.link = link;

@@ -25,10 +25,10 @@ Result<std::optional<std::string>> FindForwarded(const ForwardOptions& options,
 
 // The other side of a call that is passed on. What the client sends goes there as it comes, and
 // back what is answered; each side is read from only as fast as the other takes it.
-class ForwardedCall final : public H2Stream {
+class ForwardedCall final : public transport::H2Stream {
  public:
   // `client`: where the call came in.
-  explicit ForwardedCall(std::weak_ptr<H2Stream> client) : client_(std::move(client)) {}
+  explicit ForwardedCall(std::weak_ptr<transport::H2Stream> client) : client_(std::move(client)) {}
 
   // What the client sends, in the frames of gRPC; and that there is no more.
   void Say(std::string_view bytes);
@@ -48,7 +48,7 @@ class ForwardedCall final : public H2Stream {
   void OnDrained() override;
   void OnClosed(const Status& lost) override;
 
-  const std::weak_ptr<H2Stream> client_;
+  const std::weak_ptr<transport::H2Stream> client_;
   std::string early_;  // Said before there was a stream.
   bool ended_ = false;
   std::string code_;  // Of gRPC; empty until the call has ended.
@@ -63,7 +63,7 @@ class Forwarder {
 
   // Makes the call `path` at `node`.
   void Pass(const std::string& node, const std::string& path, Duration timeout,
-            const Metadata& metadata, const std::shared_ptr<ForwardedCall>& call);
+            const transport::Metadata& metadata, const std::shared_ptr<ForwardedCall>& call);
   // Ends the connections, and refuses more.
   void Close();
 
@@ -78,7 +78,7 @@ class Forwarder {
 
   // Null: none of the addresses can be dialled.
   std::shared_ptr<Link> Connect(const std::string& node,
-                                const std::vector<SocketAddress>& addresses);
+                                const std::vector<transport::SocketAddress>& addresses);
 
   const ForwardOptions& options_;
   posix::EventLoop& loop_;

@@ -21,9 +21,9 @@ using ::testing::HasSubstr;
 constexpr char kBatchCommands[] = "/tikvpb.Tikv/BatchCommands";
 
 // Answers each message of a stream with its ids.
-class EchoIds final : public TypedStreamHandler<tikvpb::BatchCommandsRequest> {
+class EchoIds final : public transport::TypedStreamHandler<tikvpb::BatchCommandsRequest> {
  public:
-  explicit EchoIds(std::shared_ptr<StreamSender> sender) : sender_(std::move(sender)) {}
+  explicit EchoIds(std::shared_ptr<transport::StreamSender> sender) : sender_(std::move(sender)) {}
   void OnTyped(const tikvpb::BatchCommandsRequest& request) override {
     tikvpb::BatchCommandsResponse response;
     *response.mutable_request_ids() = request.request_ids();
@@ -33,7 +33,7 @@ class EchoIds final : public TypedStreamHandler<tikvpb::BatchCommandsRequest> {
   void OnClosed(const Status&) override {}
 
  private:
-  const std::shared_ptr<StreamSender> sender_;
+  const std::shared_ptr<transport::StreamSender> sender_;
 };
 
 // A node that answers with its name.
@@ -46,7 +46,7 @@ Methods MethodsOf(const std::string& name) {
         done();
       });
   methods.HandleStream<tikvpb::BatchCommandsRequest>(
-      kBatchCommands, [](const std::string&, std::shared_ptr<StreamSender> sender) {
+      kBatchCommands, [](const std::string&, std::shared_ptr<transport::StreamSender> sender) {
         return std::make_unique<EchoIds>(std::move(sender));
       });
   return methods;
@@ -91,7 +91,7 @@ TEST_F(ForwarderTest, StreamsAreForwardedToo) {
   for (int i = 0; i < 100; ++i) {
     tikvpb::BatchCommandsRequest request;
     request.add_request_ids(1);
-    ASSERT_TRUE(AppendFramed(request, &messages).ok());
+    ASSERT_TRUE(transport::AppendFramed(request, &messages).ok());
   }
   auto answer = RawClient(*here_).Ask({{":method", "POST"},
                                        {":scheme", "http"},
@@ -113,7 +113,7 @@ TEST_F(ForwarderTest, OtherCallsGoOnWhenWhatWasForwardedHasBeenTaken) {
   tikvpb::BatchCommandsRequest request;
   for (int i = 0; i < 200'000; ++i) request.add_request_ids(1);
   std::string message;
-  ASSERT_TRUE(AppendFramed(request, &message).ok());
+  ASSERT_TRUE(transport::AppendFramed(request, &message).ok());
   // The stream stays open, with an answer as large as that.
   const std::uint32_t stream = client.Begin({{":method", "POST"},
                                              {":scheme", "http"},

@@ -35,7 +35,7 @@ AskedCall Unwrap(std::string_view method, const google::protobuf::MessageLite* m
 
 }  // namespace
 
-class Guard::Visitor final : public Caller {
+class Guard::Visitor final : public transport::Caller {
  public:
   Visitor(Guard& guard, Credentials shown)
       : guard_(guard),
@@ -144,20 +144,22 @@ std::shared_ptr<const access::Policy> Guard::policy() const {
   return policy_;
 }
 
-std::shared_ptr<const Caller> Guard::CallerOf(Credentials credentials) {
+std::shared_ptr<const transport::Caller> Guard::CallerOf(Credentials credentials) {
   return std::make_shared<Visitor>(*this, std::move(credentials));
 }
 
-Metadata Guard::PassedOn(Credentials credentials) {
+transport::Metadata Guard::PassedOn(Credentials credentials) {
   const Visitor visitor(*this, std::move(credentials));
-  Metadata metadata = ShowingToken(own_secret_);
+  transport::Metadata metadata = transport::ShowingToken(own_secret_);
   if (visitor.is_node()) return metadata;
   const std::shared_ptr<const access::Policy> known = policy();
   const access::User* const user = visitor.UserIn(*known);
-  metadata.emplace_back(kOnBehalfOf, user == nullptr ? "" : user->name);
+  metadata.emplace_back(transport::kOnBehalfOf, user == nullptr ? "" : user->name);
   return metadata;
 }
 
-bool Guard::IsNode(const Caller& caller) { return static_cast<const Visitor&>(caller).is_node(); }
+bool Guard::IsNode(const transport::Caller& caller) {
+  return static_cast<const Visitor&>(caller).is_node();
+}
 
 }  // namespace rutile::rpc

@@ -47,11 +47,11 @@ class Guard {
   AccessControl mode() const { return mode_.load(std::memory_order_relaxed); }
   void SetPolicy(access::Policy policy);
 
-  std::shared_ptr<const Caller> CallerOf(Credentials credentials);
+  std::shared_ptr<const transport::Caller> CallerOf(Credentials credentials);
   // What another node needs to give a call that is passed on to it the same rights.
-  Metadata PassedOn(Credentials credentials);
+  transport::Metadata PassedOn(Credentials credentials);
   // Whether the caller has shown a secret of the cluster.
-  static bool IsNode(const Caller& caller);
+  static bool IsNode(const transport::Caller& caller);
   // In Prometheus' text format.
   std::string Render() const { return registry_.Render(); }
 

@@ -12,7 +12,8 @@ bool H2HttpExchange::NeedsHeader(std::string_view name) {
   return name == "origin" || name == "accept-encoding" || name == "content-encoding";
 }
 
-H2HttpExchange::H2HttpExchange(ServerConnection& connection, H2Stream& stream, HttpRequest request)
+H2HttpExchange::H2HttpExchange(ServerConnection& connection, transport::H2Stream& stream,
+                               HttpRequest request)
     : connection_(connection), stream_(stream), request_(std::move(request)) {
   std::size_t bytes = request_.method.size() + request_.target.size();
   for (const auto& [name, value] : request_.headers) bytes += name.size() + value.size();
@@ -35,7 +36,7 @@ void H2HttpExchange::Finish() {
   const auto respond = [&connection = connection_, weak = stream_.weak_from_this(),
                         is_head = request_.method == "HEAD"](HttpResponse response) {
     // The connection exists for as long as one of its streams is open.
-    const std::shared_ptr<H2Stream> stream = weak.lock();
+    const std::shared_ptr<transport::H2Stream> stream = weak.lock();
     if (stream == nullptr || !stream->is_open()) return;
     if (!connection.HasRoom()) return stream->RefuseAsHttp(503);
     response.headers.emplace_back("content-type", response.content_type);

@@ -18,7 +18,7 @@ class H2HttpExchange {
   static bool NeedsHeader(std::string_view name);
 
   // `request` has everything but its body. It is rejected at once if its header is too large.
-  H2HttpExchange(ServerConnection& connection, H2Stream& stream, HttpRequest request);
+  H2HttpExchange(ServerConnection& connection, transport::H2Stream& stream, HttpRequest request);
 
   void AppendBody(std::string_view bytes);
   // The request is complete.
@@ -28,7 +28,7 @@ class H2HttpExchange {
   void Reject(int status);
 
   ServerConnection& connection_;
-  H2Stream& stream_;
+  transport::H2Stream& stream_;
   HttpRequest request_;
   // A connection can have any number of streams, so their bodies share one quota.
   QuotaCharge charge_;

@@ -143,7 +143,7 @@ class H2Server final : public Server {
 Result<std::unique_ptr<Server>> StartH2Server(const ServerOptions& options, Methods methods,
                                               const std::vector<posix::EventLoop*>& loops) {
   RUTILE_CHECK(!loops.empty(), "a server needs a loop");
-  RUTILE_RETURN_IF_ERROR(CheckListenAddress(options.listen));
+  RUTILE_RETURN_IF_ERROR(transport::CheckListenAddress(options.listen));
   auto server = std::make_unique<H2Server>(options, std::move(methods), loops);
   RUTILE_RETURN_IF_ERROR(server->Start());
   return std::unique_ptr<Server>(std::move(server));

@@ -63,20 +63,20 @@ int Listen(const addrinfo& address) {
 
 Result<std::unique_ptr<Listener>> Listener::Start(const std::string& address,
                                                   posix::EventLoop& loop, Taker take, Log log) {
-  RUTILE_ASSIGN_OR_RETURN(const HostAndPort parts, SplitAddress(address));
+  RUTILE_ASSIGN_OR_RETURN(const transport::HostAndPort parts, transport::SplitAddress(address));
   addrinfo hints = {};
   hints.ai_socktype = SOCK_STREAM;
   hints.ai_flags = AI_PASSIVE;
   addrinfo* found = nullptr;
   if (::getaddrinfo(parts.host.c_str(), parts.port.c_str(), &hints, &found) != 0) {
-    return ExplainBindFailure(address);
+    return transport::ExplainBindFailure(address);
   }
   int fd = -1;
   for (const addrinfo* one = found; one != nullptr && fd < 0; one = one->ai_next) {
     fd = Listen(*one);
   }
   ::freeaddrinfo(found);
-  if (fd < 0) return ExplainBindFailure(address);
+  if (fd < 0) return transport::ExplainBindFailure(address);
   std::unique_ptr<Listener> listener(
       new Listener(fd, PortOf(fd), loop, std::move(take), std::move(log)));
   std::promise<void> watched;

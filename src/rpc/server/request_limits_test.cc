@@ -29,7 +29,7 @@ Headers HeadersOf(const std::string& path) {
   return {{":method", "POST"}, {":scheme", "http"}, {":path", path}, kGrpc};
 }
 
-class ThrowingStream final : public TypedStreamHandler<RawGetRequest> {
+class ThrowingStream final : public transport::TypedStreamHandler<RawGetRequest> {
  public:
   void OnTyped(const RawGetRequest& request) override {
     if (request.key() == "throw") throw std::out_of_range("in a message");
@@ -50,7 +50,8 @@ Methods ThrowingMethods() {
     return std::make_unique<ThrowingStream>();
   });
   methods.HandleStream<RawGetRequest>(
-      "/test.Throws/AtOnce", [](const auto&, const auto&) -> std::unique_ptr<StreamHandler> {
+      "/test.Throws/AtOnce",
+      [](const auto&, const auto&) -> std::unique_ptr<transport::StreamHandler> {
         throw std::length_error("at the start");
       });
   return methods;

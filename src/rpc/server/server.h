@@ -26,14 +26,14 @@ struct ForwardOptions {
   std::function<std::vector<std::string>()> current = {};
   std::string self = {};  // The one among them that this server is.
   // Of a client. Null: connections to them are not encrypted.
-  std::shared_ptr<const TlsContext> tls = {};
+  std::shared_ptr<const transport::TlsContext> tls = {};
 };
 
 struct ServerOptions {
   // "host:port". Port 0 takes any that is free.
   std::string listen = {};
   // Of a server. Null: connections are not encrypted.
-  std::shared_ptr<const TlsContext> tls = {};
+  std::shared_ptr<const transport::TlsContext> tls = {};
   // The largest message that is taken; a larger one is answered with kResourceExhausted. Of one
   // that is taken in parts (PartTaker), the largest field. Sixteen mebibytes of payload and some
   // room for what is around it.

@@ -45,11 +45,11 @@ Status ResponseDropped() {
 }
 
 // With gRPC's UNAUTHENTICATED or PERMISSION_DENIED.
-void Deny(H2Stream& stream, const Caller::Denial& denial) {
-  stream.EndWithCode(denial.is_unknown ? "16" : "7", PercentEncode(denial.why));
+void Deny(transport::H2Stream& stream, const transport::Caller::Denial& denial) {
+  stream.EndWithCode(denial.is_unknown ? "16" : "7", transport::PercentEncode(denial.why));
 }
 
-Status Decode(std::string_view bytes, std::size_t max_elements, Message* message) {
+Status Decode(std::string_view bytes, std::size_t max_elements, transport::Message* message) {
   RUTILE_RETURN_IF_ERROR(CheckElementCount(*message, bytes, max_elements));
   if (message->ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) return Status();
   return Status(Code::kInternal,
@@ -60,7 +60,8 @@ Status Decode(std::string_view bytes, std::size_t max_elements, Message* message
 class UnaryCall final : public Done::Call, public std::enable_shared_from_this<UnaryCall> {
  public:
   // NOLINTNEXTLINE(cppcoreguidelines-pro-type-member-init): block_ is the arena's to fill.
-  UnaryCall(H2Stream& stream, ServerConnection& connection, std::shared_ptr<const Caller> caller)
+  UnaryCall(transport::H2Stream& stream, ServerConnection& connection,
+            std::shared_ptr<const transport::Caller> caller)
       : stream_(&stream),
         connection_(connection),
         loop_(connection.loop()),
@@ -74,7 +75,7 @@ class UnaryCall final : public Done::Call, public std::enable_shared_from_this<U
   // Owner. `bytes` is the request; the client waits for so long, or, when that is 0, for ever.
   void Run(const std::string& path, const Methods::Unary& method, std::string_view bytes,
            Duration timeout) {
-    Message* request = method.request->New(&arena_);
+    transport::Message* request = method.request->New(&arena_);
     const std::size_t max_elements = connection_.shared().options.max_request_elements;
     if (Status status = Decode(bytes, max_elements, request); !status.ok()) {
       return stream_->EndWithStatus(status);
@@ -99,7 +100,7 @@ class UnaryCall final : public Done::Call, public std::enable_shared_from_this<U
     method.handle(*request, response_, Done(this));
   }
 
-  std::shared_ptr<const Caller> caller() const override { return caller_; }
+  std::shared_ptr<const transport::Caller> caller() const override { return caller_; }
 
   void Complete(Status status) override {
     const std::shared_ptr<UnaryCall> stay = std::move(self_);
@@ -140,7 +141,7 @@ class UnaryCall final : public Done::Call, public std::enable_shared_from_this<U
 
   // A large response counts as unsent from here on, because the loop may be slow to take it.
   Status Encode() {
-    RUTILE_RETURN_IF_ERROR(AppendFramed(*response_, &answer_));
+    RUTILE_RETURN_IF_ERROR(transport::AppendFramed(*response_, &answer_));
     if (answer_.size() <= kSmallResponseBytes) return {};
     // Not twice until the client has it.
     if (answer_.size() > kLargeAnswer) {
@@ -154,7 +155,7 @@ class UnaryCall final : public Done::Call, public std::enable_shared_from_this<U
   }
 
   void Answer() {
-    H2Stream* stream = stream_;
+    transport::H2Stream* stream = stream_;
     if (stream == nullptr) return;
     Close();
     answer_charge_.reset();
@@ -169,12 +170,12 @@ class UnaryCall final : public Done::Call, public std::enable_shared_from_this<U
     stream->EndWithStatus(status_);
   }
 
-  H2Stream* stream_;              // Owner. Null once closed.
+  transport::H2Stream* stream_;   // Owner. Null once closed.
   ServerConnection& connection_;  // Valid while stream_ is.
   posix::EventLoop& loop_;
   OpenCalls* const open_;
   SlowRequests* const slow_;
-  const std::shared_ptr<const Caller> caller_;
+  const std::shared_ptr<const transport::Caller> caller_;
   const std::shared_ptr<MemoryQuota> unsent_;
   const std::size_t max_unsent_bytes_;
   RequestMemory::Charge request_charge_;
@@ -186,8 +187,8 @@ class UnaryCall final : public Done::Call, public std::enable_shared_from_this<U
   bool closed_ GUARDED_BY(mutex_) = false;
   Status status_;  // Written by who completes, read by the owner afterwards; as is answer_.
   std::string answer_;
-  Message* response_ = nullptr;  // In arena_.
-  bool has_begun_ = false;       // Owner.
+  transport::Message* response_ = nullptr;  // In arena_.
+  bool has_begun_ = false;                  // Owner.
   alignas(std::max_align_t) char block_[kArenaBytes];
   google::protobuf::Arena arena_{block_, kArenaBytes};
 };
@@ -199,19 +200,19 @@ constexpr std::size_t kWholeBytes = std::size_t{1} << 20;
 struct OpenStream {
   // NOLINTNEXTLINE(cppcoreguidelines-pro-type-member-init): block is the arena's to fill.
   OpenStream(const Methods::Stream& method_in, posix::EventLoop& loop, std::size_t limit,
-             const std::shared_ptr<const Caller>& caller_in)
+             const std::shared_ptr<const transport::Caller>& caller_in)
       : method(method_in),
         caller(caller_in),
-        sender(std::make_shared<H2Sender>(loop, limit, caller)) {}
+        sender(std::make_shared<transport::H2Sender>(loop, limit, caller)) {}
 
   static constexpr std::size_t kArenaBytes = 4096;
 
   const Methods::Stream& method;
-  const std::shared_ptr<const Caller> caller;  // Null: nobody is asked for rights.
-  const std::shared_ptr<H2Sender> sender;
-  std::unique_ptr<StreamHandler> handler = {};
-  PartTaker* parts = nullptr;  // The handler's, if it has one.
-  Status closed = {};          // What the handler hears in the end.
+  const std::shared_ptr<const transport::Caller> caller;  // Null: nobody is asked for rights.
+  const std::shared_ptr<transport::H2Sender> sender;
+  std::unique_ptr<transport::StreamHandler> handler = {};
+  transport::PartTaker* parts = nullptr;  // The handler's, if it has one.
+  Status closed = {};                     // What the handler hears in the end.
   alignas(std::max_align_t) char block[kArenaBytes];
   google::protobuf::Arena arena{block, kArenaBytes};  // Of the message being handled.
 };
@@ -219,7 +220,7 @@ struct OpenStream {
 }  // namespace
 
 // A call as it comes in: first its headers, which say what it is.
-class ServerStream final : public H2Stream {
+class ServerStream final : public transport::H2Stream {
  public:
   explicit ServerStream(ServerConnection& connection)
       : connection_(connection),
@@ -249,16 +250,16 @@ class ServerStream final : public H2Stream {
       is_post_ = value == "POST";
       if (!is_post_) other_method_ = value;
     } else if (name == "content-type") {
-      is_grpc_ = IsGrpc(value);
+      is_grpc_ = transport::IsGrpc(value);
     } else if (name == "grpc-timeout") {
-      timeout_ = DecodeTimeout(value);
+      timeout_ = transport::DecodeTimeout(value);
     } else if (name == "grpc-encoding") {
-      is_readable_ = CanUnfold(value);
+      is_readable_ = transport::CanUnfold(value);
     } else if (name == "tikv-forwarded-host" || name == "pd-forwarded-host") {
       meant_for_ = value;
-    } else if (name == kAuthorization) {
-      credentials_.token = BearerToken(value);
-    } else if (name == kOnBehalfOf) {
+    } else if (name == transport::kAuthorization) {
+      credentials_.token = transport::BearerToken(value);
+    } else if (name == transport::kOnBehalfOf) {
       credentials_.on_behalf_of = value;
     } else if (H2HttpExchange::NeedsHeader(name)) {
       http_headers_[std::string(name)] = value;
@@ -315,9 +316,9 @@ class ServerStream final : public H2Stream {
   void PassOn(const std::string& node) {
     forwarded_ = std::make_shared<ForwardedCall>(weak_from_this());
     Guard* const guard = shared_.options.guard;
-    connection_.forwarder().Pass(node, path_, timeout_,
-                                 guard == nullptr ? Metadata() : guard->PassedOn(TakeCredentials()),
-                                 forwarded_);
+    connection_.forwarder().Pass(
+        node, path_, timeout_,
+        guard == nullptr ? transport::Metadata() : guard->PassedOn(TakeCredentials()), forwarded_);
   }
   bool TakeRaw(std::string_view bytes) override {
     if (http_ != nullptr) {
@@ -335,7 +336,8 @@ class ServerStream final : public H2Stream {
                         .headers = std::move(http_headers_),
                         .peer = connection_.peer(),
                         .certificate = connection_.certified_name()};
-    request.headers.emplace(kAuthorization, std::string(kBearer) + credentials_.token);
+    request.headers.emplace(transport::kAuthorization,
+                            std::string(transport::kBearer) + credentials_.token);
     http_ = std::make_unique<H2HttpExchange>(connection_, *this, std::move(request));
   }
 
@@ -363,8 +365,9 @@ class ServerStream final : public H2Stream {
     ServerMetrics* metrics = shared_.options.metrics;
     if (metrics != nullptr && !path_.starts_with(kNodeCalls)) metrics->OnRequest();
     if (stream_ != nullptr) {
-      return TakeFields(bytes,
-                        [this](const Message& message) { stream_->handler->OnMessage(message); });
+      return TakeFields(bytes, [this](const transport::Message& message) {
+        stream_->handler->OnMessage(message);
+      });
     }
     if (has_request_ || refused_) return;
     has_request_ = true;
@@ -390,7 +393,7 @@ class ServerStream final : public H2Stream {
   }
 
   void OnPart(std::string_view fields) override {
-    TakeFields(fields, [this](const Message& part) { stream_->parts->OnPart(part); });
+    TakeFields(fields, [this](const transport::Message& part) { stream_->parts->OnPart(part); });
   }
   void OnLargeField(std::string_view head, std::size_t bytes) override {
     stream_->parts->OnLargeField(head, bytes);
@@ -408,7 +411,7 @@ class ServerStream final : public H2Stream {
     if (const auto denial = asks ? stream_->caller->Admit(path_, nullptr) : std::nullopt) {
       return OnBadMessage(Status(Code::kFailedPrecondition, denial->why));
     }
-    Message* message = stream_->method.received->New(&stream_->arena);
+    transport::Message* message = stream_->method.received->New(&stream_->arena);
     if (Status decoded = Decode(bytes, shared_.options.max_request_elements, message);
         !decoded.ok()) {
       return OnBadMessage(decoded);
@@ -480,7 +483,7 @@ class ServerStream final : public H2Stream {
     if (!lost.ok() && stream_->closed.ok()) {
       stream_->closed = Status(Code::kUnavailable, "the client is gone");
     }
-    const std::unique_ptr<StreamHandler> handler = std::move(stream_->handler);
+    const std::unique_ptr<transport::StreamHandler> handler = std::move(stream_->handler);
     if (handler != nullptr) handler->OnClosed(stream_->closed);
   }
 
@@ -516,12 +519,12 @@ class ServerStream final : public H2Stream {
 
 ServerConnection::ServerConnection(ServerShared& shared, Forwarder& forwarder,
                                    posix::EventLoop& loop, ConnectionLimit::Room room, Lost lost)
-    : H2Connection(loop,
-                   {.max_receive_bytes = shared.options.max_receive_bytes,
-                    .unsent = shared.unsent,
-                    .tls = shared.options.tls,
-                    .takes_http1 = shared.options.http != nullptr},
-                   true),
+    : transport::H2Connection(loop,
+                              {.max_receive_bytes = shared.options.max_receive_bytes,
+                               .unsent = shared.unsent,
+                               .tls = shared.options.tls,
+                               .takes_http1 = shared.options.http != nullptr},
+                              true),
       shared_(shared),
       forwarder_(forwarder),
       room_(room),
@@ -540,8 +543,8 @@ void ServerConnection::Begin(int fd, std::string peer) {
   });
 }
 
-void ServerConnection::OnHttp1(AcceptedSocket socket) {
-  if (is_for_nodes()) return H2Connection::OnHttp1(std::move(socket));
+void ServerConnection::OnHttp1(transport::AcceptedSocket socket) {
+  if (is_for_nodes()) return transport::H2Connection::OnHttp1(std::move(socket));
   is_released_ = true;
   std::shared_ptr<ConnectionLimit> reservation(&shared_.connections,
                                                [](ConnectionLimit* limit) { limit->Leave(); });
@@ -549,7 +552,8 @@ void ServerConnection::OnHttp1(AcceptedSocket socket) {
 }
 
 void ServerConnection::StopCalls(bool abandon) {
-  ForEachStream([abandon](H2Stream& stream) { static_cast<ServerStream&>(stream).Stop(abandon); });
+  ForEachStream(
+      [abandon](transport::H2Stream& stream) { static_cast<ServerStream&>(stream).Stop(abandon); });
 }
 
 bool ServerConnection::HasRoom() const {
@@ -575,7 +579,7 @@ void ServerConnection::OnFlushed() {
   }
 }
 
-std::shared_ptr<H2Stream> ServerConnection::OnStream() {
+std::shared_ptr<transport::H2Stream> ServerConnection::OnStream() {
   return std::make_shared<ServerStream>(*this);
 }
 

@@ -68,7 +68,7 @@ struct ServerShared {
 class ServerStream;
 
 // The connection of a client, or of another node. Owner of its loop.
-class ServerConnection final : public H2Connection {
+class ServerConnection final : public transport::H2Connection {
  public:
   using Lost = std::function<void(const std::shared_ptr<ServerConnection>& connection)>;
 
@@ -96,8 +96,8 @@ class ServerConnection final : public H2Connection {
   void PutOff(std::weak_ptr<ServerStream> stream) { put_off_.push_back(std::move(stream)); }
 
  private:
-  std::shared_ptr<H2Stream> OnStream() override;
-  void OnHttp1(AcceptedSocket socket) override;
+  std::shared_ptr<transport::H2Stream> OnStream() override;
+  void OnHttp1(transport::AcceptedSocket socket) override;
   void OnFlushed() override;
   void OnLost(const Status& why) override;
 

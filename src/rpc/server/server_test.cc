@@ -74,7 +74,7 @@ TEST(Server, TakesWhatIsCompressedAndSaysWhatElseItWouldTake) {
                      reinterpret_cast<const Bytef*>(plain.data()), plain.size()),
             Z_OK);
   std::string framed;
-  AppendFramed(packed.substr(0, size), &framed);
+  transport::AppendFramed(packed.substr(0, size), &framed);
   framed[0] = 1;
   auto answer = client.Get({kGrpc, {"grpc-encoding", "deflate"}}, framed);
   EXPECT_EQ(answer["grpc-status"], "0") << ::testing::PrintToString(answer);
@@ -174,15 +174,15 @@ TEST(Server, CarriesOutWhatWasPutOffAsSoonAsThereIsRoom) {
 
 // What a handler has been told, and tells.
 struct Gate {
-  Inbox<std::shared_ptr<StreamSender>> opened = {};
+  Inbox<std::shared_ptr<transport::StreamSender>> opened = {};
   std::atomic<int> room{1};  // For so many messages.
   Inbox<std::uint64_t> taken = {};
   std::atomic<int> drained{0};
 };
 
 // Takes as many messages as there is room for.
-class GatedHandler final : public TypedStreamHandler<tikvpb::BatchCommandsRequest>,
-                           public PartTaker {
+class GatedHandler final : public transport::TypedStreamHandler<tikvpb::BatchCommandsRequest>,
+                           public transport::PartTaker {
  public:
   explicit GatedHandler(Gate* gate) : gate_(gate) {}
   void OnTyped(const tikvpb::BatchCommandsRequest& request) override {
@@ -192,8 +192,8 @@ class GatedHandler final : public TypedStreamHandler<tikvpb::BatchCommandsReques
   void OnDrained() override { ++gate_->drained; }
   void OnClosed(const Status&) override {}
 
-  PartTaker* part_taker() override { return this; }
-  void OnPart(const Message&) override {}
+  transport::PartTaker* part_taker() override { return this; }
+  void OnPart(const transport::Message&) override {}
   void OnLargeField(std::string_view, std::size_t) override {}
   void OnPartsEnd() override {}
   bool Proceed() override { return gate_->room > 0; }
@@ -207,7 +207,7 @@ TEST(Server, LetsInNoMoreThanIsTaken) {
   Gate gate;
   Methods methods;
   methods.HandleStream<tikvpb::BatchCommandsRequest>(
-      kGated, [&gate](const std::string&, std::shared_ptr<StreamSender> sender) {
+      kGated, [&gate](const std::string&, std::shared_ptr<transport::StreamSender> sender) {
         gate.opened.Put(std::move(sender));
         return std::make_unique<GatedHandler>(&gate);
       });
@@ -218,7 +218,7 @@ TEST(Server, LetsInNoMoreThanIsTaken) {
     tikvpb::BatchCommandsRequest request;
     request.add_request_ids(id);
     request.add_requests()->mutable_rawput()->set_value(std::string(1000, 'v'));
-    ASSERT_TRUE(AppendFramed(request, &messages).ok());
+    ASSERT_TRUE(transport::AppendFramed(request, &messages).ok());
   }
   ASSERT_LT(messages.size(), 4u << 20);  // What a stream may send at first.
   RawClient client(*server);
@@ -226,7 +226,7 @@ TEST(Server, LetsInNoMoreThanIsTaken) {
   client.Begin({{":method", "POST"}, {":scheme", "http"}, {":path", kGated}, kGrpc}, messages,
                /*is_all=*/false);
   client.Ping();
-  const std::shared_ptr<StreamSender> sender = gate.opened.Take();
+  const std::shared_ptr<transport::StreamSender> sender = gate.opened.Take();
   EXPECT_EQ(gate.taken.Take(), 0u);
   for (std::uint64_t id = 1; id <= 10; ++id) {
     gate.room = 1;

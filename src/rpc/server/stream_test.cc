@@ -23,9 +23,9 @@ BatchCommandsRequest RequestOf(std::uint64_t id, std::size_t bytes = 0) {
 }
 
 // A server's end that answers each message with its ids and its bytes.
-class EchoHandler : public TypedStreamHandler<BatchCommandsRequest> {
+class EchoHandler : public transport::TypedStreamHandler<BatchCommandsRequest> {
  public:
-  EchoHandler(std::shared_ptr<StreamSender> sender, Inbox<Status>* closed)
+  EchoHandler(std::shared_ptr<transport::StreamSender> sender, Inbox<Status>* closed)
       : sender_(std::move(sender)), closed_(closed) {}
   void OnTyped(const BatchCommandsRequest& request) override {
     BatchCommandsResponse response;
@@ -39,7 +39,7 @@ class EchoHandler : public TypedStreamHandler<BatchCommandsRequest> {
   void OnClosed(const Status& status) override { closed_->Put(status); }
 
  protected:
-  const std::shared_ptr<StreamSender> sender_;
+  const std::shared_ptr<transport::StreamSender> sender_;
   Inbox<Status>* const closed_;
 };
 
@@ -48,7 +48,7 @@ struct ClientSide {
   Inbox<Status> closed;
 };
 
-class ClientHandler final : public TypedStreamHandler<BatchCommandsResponse> {
+class ClientHandler final : public transport::TypedStreamHandler<BatchCommandsResponse> {
  public:
   explicit ClientHandler(ClientSide* side) : side_(side) {}
   void OnTyped(const BatchCommandsResponse& response) override {
@@ -70,18 +70,18 @@ class StreamTest : public ::testing::TestWithParam<Ends> {
   }
   void ServeEcho(ServerOptions options = {}) {
     Serve(
-        [this](const std::string&, std::shared_ptr<StreamSender> sender) {
+        [this](const std::string&, std::shared_ptr<transport::StreamSender> sender) {
           return std::make_unique<EchoHandler>(std::move(sender), &server_closed_);
         },
         std::move(options));
   }
-  void Serve(StreamFactory factory, ServerOptions options = {}) {
+  void Serve(transport::StreamFactory factory, ServerOptions options = {}) {
     Methods methods;
     methods.HandleStream<BatchCommandsRequest>(kStream, std::move(factory));
     server_ = StartLocal(GetParam(), std::move(methods), std::move(options));
     channel_ = ConnectLocal(GetParam(), *server_);
   }
-  std::shared_ptr<StreamSender> Open(ClientSide* side) {
+  std::shared_ptr<transport::StreamSender> Open(ClientSide* side) {
     return channel_->OpenStream(kStream, BatchCommandsResponse::default_instance(),
                                 std::make_unique<ClientHandler>(side));
   }
@@ -89,7 +89,7 @@ class StreamTest : public ::testing::TestWithParam<Ends> {
   Inbox<Status> server_closed_;
   ClientSide client_;
   std::unique_ptr<Server> server_;
-  std::unique_ptr<Channel> channel_;
+  std::unique_ptr<transport::Channel> channel_;
 };
 
 TEST_P(StreamTest, MessagesGoBothWaysInOrder) {
@@ -107,7 +107,7 @@ TEST_P(StreamTest, MessagesGoBothWaysInOrder) {
 }
 
 TEST_P(StreamTest, WhatWasSentBeforeFinishArrives) {
-  Serve([this](const std::string& peer, std::shared_ptr<StreamSender> sender) {
+  Serve([this](const std::string& peer, std::shared_ptr<transport::StreamSender> sender) {
     EXPECT_THAT(peer, HasSubstr("127.0.0.1"));
     for (std::uint64_t id = 0; id < 50; ++id) {
       BatchCommandsResponse response;
@@ -190,9 +190,9 @@ TEST_P(StreamTest, StopEndsOpenStreamsWithoutWaiting) {
 }
 
 TEST_P(StreamTest, SlowReceiverLosesTheStreamAndSendersNeverBlock) {
-  Inbox<std::shared_ptr<StreamSender>> opened;
+  Inbox<std::shared_ptr<transport::StreamSender>> opened;
   Serve(
-      [this, &opened](const std::string&, std::shared_ptr<StreamSender> sender) {
+      [this, &opened](const std::string&, std::shared_ptr<transport::StreamSender> sender) {
         opened.Put(sender);
         return std::make_unique<EchoHandler>(std::move(sender), &server_closed_);
       },
@@ -201,7 +201,7 @@ TEST_P(StreamTest, SlowReceiverLosesTheStreamAndSendersNeverBlock) {
   // A client that is stuck in its first message.
   Inbox<int> entered;
   Inbox<int> release;
-  class Stuck final : public TypedStreamHandler<BatchCommandsResponse> {
+  class Stuck final : public transport::TypedStreamHandler<BatchCommandsResponse> {
    public:
     Stuck(Inbox<int>* entered, Inbox<int>* release, Inbox<Status>* closed)
         : entered_(entered), release_(release), closed_(closed) {}
@@ -269,7 +269,7 @@ TEST_P(StreamTest, DrainedIsReportedWhenAllIsWritten) {
     }
     std::uint64_t next_ = 0;  // Written by whoever has the turn: one message is under way at most.
   };
-  Serve([this](const std::string&, std::shared_ptr<StreamSender> sender) {
+  Serve([this](const std::string&, std::shared_ptr<transport::StreamSender> sender) {
     return std::make_unique<Gatherer>(std::move(sender), &server_closed_);
   });
   const auto sender = Open(&client_);

@@ -20,7 +20,7 @@ namespace {
 using kvrpcpb::RawGetRequest;
 using kvrpcpb::RawGetResponse;
 using ::testing::HasSubstr;
-using Side = TlsContext::Side;
+using Side = transport::TlsContext::Side;
 
 class TlsTest : public ::testing::Test {
  protected:
@@ -33,17 +33,17 @@ class TlsTest : public ::testing::Test {
           done();
         });
     ServerOptions options;
-    if (!files.empty()) options.tls = TlsContext::Load(files, Side::kServer).value();
+    if (!files.empty()) options.tls = transport::TlsContext::Load(files, Side::kServer).value();
     server_ = StartLocal(std::move(methods), options);
   }
-  std::unique_ptr<Channel> Connect(const client::TlsFiles& files,
-                                   const std::string& host = "127.0.0.1") {
-    ChannelOptions options;
-    if (!files.empty()) options.tls = TlsContext::Load(files, Side::kClient).value();
+  std::unique_ptr<transport::Channel> Connect(const client::TlsFiles& files,
+                                              const std::string& host = "127.0.0.1") {
+    transport::ChannelOptions options;
+    if (!files.empty()) options.tls = transport::TlsContext::Load(files, Side::kClient).value();
     return NewChannel(host + ":" + std::to_string(server_->port()), options);
   }
   // Asks for `key`, which is what must come back.
-  static Status Get(Channel& channel, const std::string& key = "k") {
+  static Status Get(transport::Channel& channel, const std::string& key = "k") {
     RawGetRequest request;
     request.set_key(key);
     RawGetResponse response;
@@ -59,7 +59,7 @@ class TlsTest : public ::testing::Test {
     return status.ToString();
   }
   static std::string LoadError(const client::TlsFiles& files, Side side) {
-    const auto loaded = TlsContext::Load(files, side);
+    const auto loaded = transport::TlsContext::Load(files, side);
     EXPECT_EQ(loaded.status().code(), Code::kInvalidArgument);
     return loaded.status().ToString();
   }

@@ -35,7 +35,7 @@ Result<std::unique_ptr<WaitingServer>> WaitingServer::Start(ServerOptions option
   waiting->SetReason(std::move(reason));
   HttpServer* const http = waiting->http_.get();
   if (!status_listen.empty()) {
-    RUTILE_RETURN_IF_ERROR(CheckListenAddress(status_listen));
+    RUTILE_RETURN_IF_ERROR(transport::CheckListenAddress(status_listen));
     const auto adopt = [http](int fd, std::string peer) {
       http->Adopt({.fd = fd, .peer = std::move(peer)});
     };

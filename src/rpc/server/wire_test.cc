@@ -108,7 +108,7 @@ class Relay {
   std::thread thread_;
 };
 
-Status Get(Channel& channel, const std::string& key, RawGetResponse* response) {
+Status Get(transport::Channel& channel, const std::string& key, RawGetResponse* response) {
   RawGetRequest request;
   request.set_key(key);
   return CallAndWait(channel, kRawGet, request, response);
@@ -263,7 +263,7 @@ TEST(Wire, NonsenseEndsItsConnectionOnly) {
 TEST(Wire, ManyConnectionsAndCallsAtOnce) {
   const auto server = StartLocal(Echo());
   constexpr std::size_t kChannels = 50, kCalls = 40;
-  std::vector<std::unique_ptr<Channel>> channels;
+  std::vector<std::unique_ptr<transport::Channel>> channels;
   std::vector<RawGetResponse> responses(kChannels * kCalls);
   Inbox<Status> ended;
   for (std::size_t c = 0; c < kChannels; ++c) {
@@ -309,11 +309,11 @@ TEST(Wire, StopLetsCallsUnderWayFinish) {
 TEST(Framing, TextsOfStatusesSurviveTheHeader) {
   for (const std::string text :
        {"", "plain", "50% of it", "two\nlines", "\xc3\xa4\xff\x01", "%zz%"}) {
-    const std::string encoded = PercentEncode(text);
+    const std::string encoded = transport::PercentEncode(text);
     for (const char c : encoded) EXPECT_TRUE(c >= ' ' && c <= '~');
-    EXPECT_EQ(PercentDecode(encoded), text);
+    EXPECT_EQ(transport::PercentDecode(encoded), text);
   }
-  EXPECT_EQ(PercentDecode("%zz%"), "%zz%");  // What is no encoding stays.
+  EXPECT_EQ(transport::PercentDecode("%zz%"), "%zz%");  // What is no encoding stays.
 }
 
 TEST(Framing, StatusCodesComeBack) {
@@ -321,17 +321,17 @@ TEST(Framing, StatusCodesComeBack) {
        {Code::kInvalidArgument, Code::kNotFound, Code::kUnavailable, Code::kCorruption,
         Code::kAlreadyExists, Code::kFailedPrecondition, Code::kResourceExhausted,
         Code::kUnimplemented, Code::kDeadlineExceeded, Code::kOutOfRange, Code::kInternal}) {
-    EXPECT_EQ(FromGrpcCode(ToGrpcCode(code), "text", "call").code(), code);
+    EXPECT_EQ(transport::FromGrpcCode(transport::ToGrpcCode(code), "text", "call").code(), code);
   }
-  EXPECT_TRUE(FromGrpcCode(ToGrpcCode(Code::kOk), "", "call").ok());
-  EXPECT_EQ(FromGrpcCode(77, "text", "call").code(), Code::kInternal);
+  EXPECT_TRUE(transport::FromGrpcCode(transport::ToGrpcCode(Code::kOk), "", "call").ok());
+  EXPECT_EQ(transport::FromGrpcCode(77, "text", "call").code(), Code::kInternal);
 }
 
 TEST(Framing, TimeoutsHaveAtMostEightDigits) {
-  EXPECT_EQ(EncodeTimeout(Milliseconds(1)), "1m");
-  EXPECT_EQ(EncodeTimeout(Duration(1)), "1m");
-  EXPECT_EQ(EncodeTimeout(Milliseconds(99'999'999)), "99999999m");
-  EXPECT_EQ(EncodeTimeout(Milliseconds(100'000'000)), "100000S");
+  EXPECT_EQ(transport::EncodeTimeout(Milliseconds(1)), "1m");
+  EXPECT_EQ(transport::EncodeTimeout(Duration(1)), "1m");
+  EXPECT_EQ(transport::EncodeTimeout(Milliseconds(99'999'999)), "99999999m");
+  EXPECT_EQ(transport::EncodeTimeout(Milliseconds(100'000'000)), "100000S");
 }
 
 }  // namespace

@@ -26,7 +26,7 @@ class Done {
    public:
     virtual ~Call() = default;
     virtual void Complete(Status status) = 0;
-    virtual std::shared_ptr<const Caller> caller() const { return nullptr; }
+    virtual std::shared_ptr<const transport::Caller> caller() const { return nullptr; }
   };
 
   explicit Done(Call* call) : call_(call) {}
@@ -38,7 +38,7 @@ class Done {
   // must not be touched afterwards.
   void operator()(Status status = Status());
   // Null: nobody is asked for rights. Before the call is completed.
-  std::shared_ptr<const Caller> caller() const { return call_->caller(); }
+  std::shared_ptr<const transport::Caller> caller() const { return call_->caller(); }
 
  private:
   Call* call_;
@@ -50,16 +50,16 @@ class Done {
 class Methods {
  public:
   struct Unary {
-    const Message* request;  // Prototypes, which live for ever.
-    const Message* response;
+    const transport::Message* request;  // Prototypes, which live for ever.
+    const transport::Message* response;
     // Runs on a thread of the binding and must not block. The messages live until Done is called.
-    std::function<void(const Message&, Message*, Done)> handle;
+    std::function<void(const transport::Message&, transport::Message*, Done)> handle;
     // Tells a request how long its client waits; null where a request has no place for that.
-    void (*limit_time)(Message* request, Duration timeout) = nullptr;
+    void (*limit_time)(transport::Message* request, Duration timeout) = nullptr;
   };
   struct Stream {
-    const Message* received;
-    StreamFactory open;
+    const transport::Message* received;
+    transport::StreamFactory open;
   };
   using Method = std::variant<Unary, Stream>;
 
@@ -71,7 +71,8 @@ class Methods {
   void Handle(std::string name, std::function<void(const Request&, Response*, Done)> handler) {
     Add(std::move(name),
         Unary{&Request::default_instance(), &Response::default_instance(),
-              [handler = std::move(handler)](const Message& request, Message* response, Done done) {
+              [handler = std::move(handler)](const transport::Message& request,
+                                             transport::Message* response, Done done) {
                 handler(static_cast<const Request&>(request), static_cast<Response*>(response),
                         std::move(done));
               },
@@ -92,10 +93,10 @@ class Methods {
   template <class Service, class Request, class Response>
   void HandleMember(std::string name, Service* service,
                     void (Service::*call)(const Request&, Response*, UniqueFunction<void()>,
-                                          std::shared_ptr<const Caller>)) {
+                                          std::shared_ptr<const transport::Caller>)) {
     Handle<Request, Response>(
         std::move(name), [service, call](const Request& request, Response* response, Done done) {
-          std::shared_ptr<const Caller> caller = done.caller();
+          std::shared_ptr<const transport::Caller> caller = done.caller();
           (service->*call)(
               request, response, [done = std::move(done)]() mutable { done(); }, std::move(caller));
         });
@@ -103,7 +104,7 @@ class Methods {
 
   // The handlers that `open` makes receive messages of type Received.
   template <class Received>
-  void HandleStream(std::string name, StreamFactory open) {
+  void HandleStream(std::string name, transport::StreamFactory open) {
     Add(std::move(name), Stream{&Received::default_instance(), std::move(open)});
   }
 
@@ -118,9 +119,9 @@ class Methods {
 
   // Of TiKV's requests, which say for how long they may be worked on.
   template <class Request>
-  static auto TimeLimitOf() -> void (*)(Message*, Duration) {
+  static auto TimeLimitOf() -> void (*)(transport::Message*, Duration) {
     if constexpr (requires(Request r) { r.mutable_context()->max_execution_duration_ms(); }) {
-      return [](Message* request, Duration timeout) {
+      return [](transport::Message* request, Duration timeout) {
         if (timeout > kLongestLimit) return;
         auto* context = static_cast<Request*>(request)->mutable_context();
         const auto millis =

@@ -14,9 +14,10 @@ namespace {
 // one round, and gives up with the text of the next. Its count starts again with each round, so
 // one stream must carry them all. The errors on which it stops at once would make it report a
 // wrong cause, such as a cluster id mismatch.
-class BackupRefusal final : public TypedStreamHandler<::backup::BackupRequest> {
+class BackupRefusal final : public transport::TypedStreamHandler<::backup::BackupRequest> {
  public:
-  explicit BackupRefusal(std::shared_ptr<StreamSender> sender) : sender_(std::move(sender)) {}
+  explicit BackupRefusal(std::shared_ptr<transport::StreamSender> sender)
+      : sender_(std::move(sender)) {}
 
   void OnClosed(const Status& /*status*/) override {}
 
@@ -32,15 +33,16 @@ class BackupRefusal final : public TypedStreamHandler<::backup::BackupRequest> {
   }
   void OnHalfClosed() override { sender_->Finish(Status()); }
 
-  const std::shared_ptr<StreamSender> sender_;
+  const std::shared_ptr<transport::StreamSender> sender_;
 };
 
 // TiCDC reconnects after any error of the stream. A compatibility error for a region is the one
 // error that stops it and shows a text. The stream stays open, so that TiCDC does not mistake the
 // refusal for a lost store.
-class ChangeFeedRefusal final : public TypedStreamHandler<cdcpb::ChangeDataRequest> {
+class ChangeFeedRefusal final : public transport::TypedStreamHandler<cdcpb::ChangeDataRequest> {
  public:
-  explicit ChangeFeedRefusal(std::shared_ptr<StreamSender> sender) : sender_(std::move(sender)) {}
+  explicit ChangeFeedRefusal(std::shared_ptr<transport::StreamSender> sender)
+      : sender_(std::move(sender)) {}
 
   void OnClosed(const Status& /*status*/) override {}
 
@@ -57,14 +59,14 @@ class ChangeFeedRefusal final : public TypedStreamHandler<cdcpb::ChangeDataReque
   }
   void OnHalfClosed() override { sender_->Finish(Status()); }
 
-  const std::shared_ptr<StreamSender> sender_;
+  const std::shared_ptr<transport::StreamSender> sender_;
 };
 
 template <class Request, class Refusal>
 void RegisterRefusal(const char* method, UnsupportedCalls& unsupported, Methods* methods) {
   methods->HandleStream<Request>(
-      method,
-      [method, &unsupported](const std::string& /*peer*/, std::shared_ptr<StreamSender> sender) {
+      method, [method, &unsupported](const std::string& /*peer*/,
+                                     std::shared_ptr<transport::StreamSender> sender) {
         unsupported.Record(UnsupportedCalls::Protocol::kGrpc, method);
         return std::make_unique<Refusal>(std::move(sender));
       });

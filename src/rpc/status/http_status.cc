@@ -107,7 +107,7 @@ class HttpStatusServer::Impl {
   ~Impl() { server_.Stop(); }
 
   Status Listen(const std::string& address) {
-    RUTILE_RETURN_IF_ERROR(CheckListenAddress(address));
+    RUTILE_RETURN_IF_ERROR(transport::CheckListenAddress(address));
     const auto adopt = [this](int fd, std::string peer) {
       server_.Adopt({.fd = fd, .peer = std::move(peer)});
     };

@@ -38,7 +38,7 @@ inline std::unique_ptr<Server> StartLocal(Ends ends, Methods methods, ServerOpti
 }
 
 // A channel to it.
-inline std::unique_ptr<Channel> ConnectLocal(Ends ends, const Server& server) {
+inline std::unique_ptr<transport::Channel> ConnectLocal(Ends ends, const Server& server) {
   const std::string address = LocalAddress(server);
   return ends == Ends::kTheirClient ? NewGrpcChannel(address) : NewChannel(address);
 }

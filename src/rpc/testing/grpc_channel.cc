@@ -86,8 +86,8 @@ class ClientStream final : public SendQueue::Wire {
  public:
   // The arena writes its block before it reads it.
   // NOLINTNEXTLINE(cppcoreguidelines-pro-type-member-init)
-  ClientStream(std::string what, const Message& received, std::unique_ptr<StreamHandler> handler,
-               std::size_t limit_bytes)
+  ClientStream(std::string what, const transport::Message& received,
+               std::unique_ptr<transport::StreamHandler> handler, std::size_t limit_bytes)
       : what_(std::move(what)),
         prototype_(received),
         handler_(std::move(handler)),
@@ -161,7 +161,7 @@ class ClientStream final : public SendQueue::Wire {
   }
 
   void TakeMessage() {
-    Message* message = prototype_.New(&arena_);
+    transport::Message* message = prototype_.New(&arena_);
     if (Status decoded = Decode(&received_, message); !decoded.ok()) {
       if (failure_.ok()) failure_ = decoded;
       queue_->Abort(std::move(decoded));
@@ -188,8 +188,8 @@ class ClientStream final : public SendQueue::Wire {
   }
 
   const std::string what_;
-  const Message& prototype_;
-  const std::unique_ptr<StreamHandler> handler_;
+  const transport::Message& prototype_;
+  const std::unique_ptr<transport::StreamHandler> handler_;
   const std::shared_ptr<SendQueue> queue_;
   grpc::ClientContext context_;
   std::unique_ptr<grpc::GenericClientAsyncReaderWriter> wire_;
@@ -210,9 +210,9 @@ class ClientStream final : public SendQueue::Wire {
   google::protobuf::Arena arena_{block_, kArenaBytes};  // Of the message being handled.
 };
 
-class GrpcChannel final : public Channel {
+class GrpcChannel final : public transport::Channel {
  public:
-  GrpcChannel(std::string address, const ChannelOptions& options)
+  GrpcChannel(std::string address, const transport::ChannelOptions& options)
       : address_(std::move(address)),
         options_(options),
         stub_(grpc::CreateCustomChannel(address_, grpc::InsecureChannelCredentials(),
@@ -226,8 +226,9 @@ class GrpcChannel final : public Channel {
           });
   }
 
-  void CallMessage(const std::string& method, const Message& request, Message* response,
-                   Duration timeout, std::function<void(Status)> done) override {
+  void CallMessage(const std::string& method, const transport::Message& request,
+                   transport::Message* response, Duration timeout,
+                   std::function<void(Status)> done) override {
     grpc::ByteBuffer encoded;
     if (Status status = Encode(request, &encoded); !status.ok()) return done(status);
     Start(method, encoded, timeout,
@@ -237,15 +238,16 @@ class GrpcChannel final : public Channel {
           });
   }
 
-  std::shared_ptr<StreamSender> OpenStream(const std::string& method, const Message& received,
-                                           std::unique_ptr<StreamHandler> handler) override {
+  std::shared_ptr<transport::StreamSender> OpenStream(
+      const std::string& method, const transport::Message& received,
+      std::unique_ptr<transport::StreamHandler> handler) override {
     auto* stream =
         new ClientStream(What(method), received, std::move(handler), options_.stream_limit_bytes);
     return stream->Start(stub_, method);
   }
 
  private:
-  static grpc::ChannelArguments Arguments(const ChannelOptions& options) {
+  static grpc::ChannelArguments Arguments(const transport::ChannelOptions& options) {
     grpc::ChannelArguments arguments;
     arguments.SetMaxReceiveMessageSize(static_cast<int>(options.max_receive_bytes));
     // A channel is a connection; and it goes where it says.
@@ -272,13 +274,14 @@ class GrpcChannel final : public Channel {
   }
 
   const std::string address_;
-  const ChannelOptions options_;
+  const transport::ChannelOptions options_;
   grpc::GenericStub stub_;
 };
 
 }  // namespace
 
-std::unique_ptr<Channel> NewGrpcChannel(const std::string& address, const ChannelOptions& options) {
+std::unique_ptr<transport::Channel> NewGrpcChannel(const std::string& address,
+                                                   const transport::ChannelOptions& options) {
   InitializeGrpc();
   return std::make_unique<GrpcChannel>(address, options);
 }

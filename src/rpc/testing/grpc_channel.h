@@ -8,7 +8,7 @@
 namespace rutile::rpc {
 
 // A channel of its own connection to `address`, "host:port", over gRPC. Does not connect yet.
-std::unique_ptr<Channel> NewGrpcChannel(const std::string& address,
-                                        const ChannelOptions& options = {});
+std::unique_ptr<transport::Channel> NewGrpcChannel(const std::string& address,
+                                                   const transport::ChannelOptions& options = {});
 
 }  // namespace rutile::rpc

@@ -157,7 +157,7 @@ class UnaryCall final : public Done::Call {
   void OnRead(bool ok) {
     Status status;
     if (!ok) status = Status(Code::kInvalidArgument, "a call without a message");
-    Message* request = method_.request->New(&arena_);
+    transport::Message* request = method_.request->New(&arena_);
     if (status.ok()) status = Decode(&received_, request);
     if (!status.ok()) {
       FinishOnce(status);
@@ -193,7 +193,7 @@ class UnaryCall final : public Done::Call {
   std::atomic<bool> finished_{false};  // Who sets it starts the finish.
   grpc::ByteBuffer received_;
   grpc::ByteBuffer sent_;
-  Message* response_ = nullptr;  // In arena_.
+  transport::Message* response_ = nullptr;  // In arena_.
   alignas(std::max_align_t) char block_[kArenaBytes];
   google::protobuf::Arena arena_{block_, kArenaBytes};
 };
@@ -293,7 +293,7 @@ class StreamCall final : public SendQueue::Wire {
   }
 
   void TakeMessage() {
-    Message* message = method_.received->New(&arena_);
+    transport::Message* message = method_.received->New(&arena_);
     if (Status decoded = Decode(&received_, message); !decoded.ok()) {
       return queue_->Abort(std::move(decoded));
     }
@@ -328,7 +328,7 @@ class StreamCall final : public SendQueue::Wire {
   OpenStreams& streams_;
   const std::unique_ptr<Incoming> incoming_;
   const std::shared_ptr<SendQueue> queue_;
-  std::unique_ptr<StreamHandler> handler_;
+  std::unique_ptr<transport::StreamHandler> handler_;
   EventOf<StreamCall> read_{this, &StreamCall::OnRead};
   EventOf<StreamCall> write_{this, &StreamCall::OnWritten};
   EventOf<StreamCall> finish_{this, &StreamCall::OnFinished};
@@ -429,7 +429,7 @@ class GrpcServer final : public Server {
     server_ = builder.BuildAndStart();
     if (server_ == nullptr || port_ == 0) {
       ShutDownQueues();
-      return ExplainBindFailure(options.listen);
+      return transport::ExplainBindFailure(options.listen);
     }
     for (const auto& queue : queues_) {
       for (int i = 0; i < kSlots; ++i) dispatcher_.Accept(queue.get());
@@ -473,7 +473,7 @@ class GrpcServer final : public Server {
 
 Result<std::unique_ptr<Server>> StartGrpcServer(const ServerOptions& options, Methods methods) {
   InitializeGrpc();
-  RUTILE_RETURN_IF_ERROR(CheckListenAddress(options.listen));
+  RUTILE_RETURN_IF_ERROR(transport::CheckListenAddress(options.listen));
   auto server = std::make_unique<GrpcServer>(options, std::move(methods));
   RUTILE_RETURN_IF_ERROR(server->Start(options));
   return std::unique_ptr<Server>(std::move(server));

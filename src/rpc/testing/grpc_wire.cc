@@ -34,7 +34,7 @@ grpc::StatusCode ToGrpcCode(Code code) {
   return grpc::StatusCode::UNKNOWN;
 }
 
-Code FromGrpcCode(grpc::StatusCode code) {
+Code transport::FromGrpcCode(grpc::StatusCode code) {
   switch (code) {
     case grpc::StatusCode::OK: return Code::kOk;
     case grpc::StatusCode::INVALID_ARGUMENT: return Code::kInvalidArgument;
@@ -57,7 +57,7 @@ Code FromGrpcCode(grpc::StatusCode code) {
 
 }  // namespace
 
-Status Encode(const Message& message, grpc::ByteBuffer* buffer) {
+Status Encode(const transport::Message& message, grpc::ByteBuffer* buffer) {
   const std::size_t size = message.ByteSizeLong();
   if (size > INT_MAX) {
     return Status(Code::kInternal, message.GetTypeName() + " is too large to be sent");
@@ -70,7 +70,7 @@ Status Encode(const Message& message, grpc::ByteBuffer* buffer) {
   return Status();
 }
 
-Status Decode(grpc::ByteBuffer* buffer, Message* message) {
+Status Decode(grpc::ByteBuffer* buffer, transport::Message* message) {
   grpc::Slice slice;
   bool parsed = false;
   if (buffer->TrySingleSlice(&slice).ok()) {
@@ -91,7 +91,8 @@ grpc::Status ToGrpc(const Status& status) {
 
 Status FromGrpc(const grpc::Status& status, std::string_view context) {
   if (status.ok()) return Status();
-  return Status(FromGrpcCode(status.error_code()), status.error_message()).WithContext(context);
+  return Status(transport::FromGrpcCode(status.error_code()), status.error_message())
+      .WithContext(context);
 }
 
 void InitializeGrpc() {

@@ -12,9 +12,9 @@ class Status;
 namespace rutile::rpc {
 
 // Encodes `message` into `buffer`. kInternal when it is too large to be encoded at all.
-Status Encode(const Message& message, grpc::ByteBuffer* buffer);
+Status Encode(const transport::Message& message, grpc::ByteBuffer* buffer);
 // Fills the empty `message`. kInternal, naming the type, when the bytes are not of it.
-Status Decode(grpc::ByteBuffer* buffer, Message* message);
+Status Decode(grpc::ByteBuffer* buffer, transport::Message* message);
 
 grpc::Status ToGrpc(const Status& status);
 // `context` names the call in the message of an error.

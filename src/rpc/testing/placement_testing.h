@@ -48,7 +48,7 @@ struct PlacementServer {
   PlacementService service;
   const ClusterId cluster;
   std::unique_ptr<Server> server;
-  std::unique_ptr<Channel> channel;
+  std::unique_ptr<transport::Channel> channel;
 };
 
 // A cluster of one node that is up.
@@ -64,11 +64,11 @@ struct OneNode {
 template <class Response>
 class StreamClient {
  public:
-  StreamClient(Channel& channel, const std::string& method)
+  StreamClient(transport::Channel& channel, const std::string& method)
       : sender_(channel.OpenStream(method, Response::default_instance(),
                                    std::make_unique<Handler>(side_))) {}
 
-  void Send(const Message& message) { sender_->Send(message); }
+  void Send(const transport::Message& message) { sender_->Send(message); }
   void HalfClose() { sender_->Finish(Status()); }
   Response Take() { return side_->received.Take(); }
   Status TakeEnd() { return side_->end.Take(); }
@@ -78,7 +78,7 @@ class StreamClient {
     Inbox<Response> received;
     Inbox<Status> end;
   };
-  class Handler final : public TypedStreamHandler<Response> {
+  class Handler final : public transport::TypedStreamHandler<Response> {
    public:
     explicit Handler(std::shared_ptr<Side> side) : side_(std::move(side)) {}
     void OnTyped(const Response& response) override { side_->received.Put(response); }
@@ -89,12 +89,12 @@ class StreamClient {
   };
 
   const std::shared_ptr<Side> side_ = std::make_shared<Side>();
-  const std::shared_ptr<StreamSender> sender_;
+  const std::shared_ptr<transport::StreamSender> sender_;
 };
 
 class TsoClient : public StreamClient<pdpb::TsoResponse> {
  public:
-  explicit TsoClient(Channel& channel) : StreamClient(channel, "/pdpb.PD/Tso") {}
+  explicit TsoClient(transport::Channel& channel) : StreamClient(channel, "/pdpb.PD/Tso") {}
 
   void Ask(std::uint32_t count) {
     pdpb::TsoRequest request;

@@ -192,7 +192,7 @@ inline std::string RequestOf(const std::string& key) {
   kvrpcpb::RawGetRequest request;
   request.set_key(key);
   std::string framed;
-  EXPECT_TRUE(AppendFramed(request, &framed).ok());
+  EXPECT_TRUE(transport::AppendFramed(request, &framed).ok());
   return framed;
 }
 

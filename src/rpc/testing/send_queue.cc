@@ -14,7 +14,7 @@ SendQueue::SendQueue(Wire* wire, std::size_t limit_bytes)
 
 SendQueue::~SendQueue() = default;
 
-std::size_t SendQueue::Send(const Message& message) {
+std::size_t SendQueue::Send(const transport::Message& message) {
   auto buffer = std::make_unique<grpc::ByteBuffer>();
   if (Status encoded = Encode(message, buffer.get()); !encoded.ok()) {
     Abort(std::move(encoded));

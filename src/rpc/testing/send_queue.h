@@ -22,7 +22,7 @@ namespace rutile::rpc {
 //   (2) Nothing is written after a write has failed or Abort was called.
 //
 // Safe from any thread. The wire's operations are started with no lock held.
-class SendQueue final : public StreamSender {
+class SendQueue final : public transport::StreamSender {
  public:
   class Wire {
    public:
@@ -36,7 +36,7 @@ class SendQueue final : public StreamSender {
   SendQueue(Wire* wire, std::size_t limit_bytes);
   ~SendQueue() override;
 
-  std::size_t Send(const Message& message) override;
+  std::size_t Send(const transport::Message& message) override;
   void Finish(Status status) override;
 
   // Drops what waits and finishes as soon as no write is under way. A Finish that has not started

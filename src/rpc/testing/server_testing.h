@@ -66,9 +66,9 @@ class LoopServer final : public Server {
   std::unique_ptr<Server> server_;
 };
 
-inline std::unique_ptr<Channel> NewChannel(const std::string& address,
-                                           const ChannelOptions& options = {}) {
-  return NewH2Channel(address, SharedClientLoop(), options);
+inline std::unique_ptr<transport::Channel> NewChannel(
+    const std::string& address, const transport::ChannelOptions& options = {}) {
+  return transport::NewH2Channel(address, transport::SharedClientLoop(), options);
 }
 
 // A server on any free port of this machine.
@@ -78,8 +78,9 @@ inline std::unique_ptr<Server> StartLocal(Methods methods, ServerOptions options
 }
 
 // Calls and waits.
-inline Status CallAndWait(Channel& channel, const std::string& method, const Message& request,
-                          Message* response, Duration timeout = Seconds(60)) {
+inline Status CallAndWait(transport::Channel& channel, const std::string& method,
+                          const transport::Message& request, transport::Message* response,
+                          Duration timeout = Seconds(60)) {
   Inbox<Status> done;
   channel.CallMessage(method, request, response, timeout,
                       [&done](Status status) { done.Put(std::move(status)); });

@@ -37,7 +37,8 @@ class TxnServiceFixture : public ::testing::Test {
   template <class Request, class Response, class... Who>
   static Response Call(void (TxnService::*call)(const Request&, Response*, TxnService::Finished,
                                                 Who...),
-                       Request request, const std::shared_ptr<const Caller>& caller = nullptr) {
+                       Request request,
+                       const std::shared_ptr<const transport::Caller>& caller = nullptr) {
     if (request.context().region_id() == 0) {
       request.mutable_context()->set_region_id(store::kFirstUserRegion.value());
     }

@@ -130,7 +130,7 @@ Result<OwnCluster> Joining::Begin() {
   RUTILE_ASSIGN_OR_RETURN(const JoinResponse offer, Ask({}));
   RUTILE_RETURN_IF_ERROR(CheckJoinIsRoutable(options_, MembersIn(offer)));
   // The cluster must not count on a node that is going to fail at its port.
-  if (Status bound = rpc::ExplainBindFailure(options_.listen);
+  if (Status bound = transport::ExplainBindFailure(options_.listen);
       bound.code() == Code::kAlreadyExists) {
     return bound;
   }
@@ -243,7 +243,7 @@ Status Joining::CheckIsGone(const KnownNode& store, std::uint64_t cluster) const
   if (waiting_ != nullptr && store.address() == options_.advertise) return {};
   // The kernel accepts connections for a process that is suspended.
   const bool has_timed_out = finder_.clock.Now() - begin >= kProbeTimeout / 2;
-  if (!has_timed_out || !rpc::AcceptsConnections(store.address(), kProbeTimeout)) return {};
+  if (!has_timed_out || !transport::AcceptsConnections(store.address(), kProbeTimeout)) return {};
   return Status(Code::kAlreadyExists, "A process still listens at " + store.address() +
                                           " without answering; stop it to replace that node");
 }

@@ -20,7 +20,7 @@ std::optional<std::string> FindRemotePeer(const ServerOptions& options,
                                           UnknownNames unknown) {
   const auto is_remote = [&](const std::string& address) {
     if (address.empty() || address == options.advertise) return false;
-    const Result<rpc::ResolvedHost> host = rpc::ResolveHost(address);
+    const Result<transport::ResolvedHost> host = transport::ResolveHost(address);
     return host.ok() ? !host.value().is_local : unknown == UnknownNames::kAreRemote;
   };
   if (is_remote(options.join)) return options.join;
@@ -36,9 +36,9 @@ std::optional<Problem> FindAdvertisedLoopback(const ServerOptions& options,
                                               const std::vector<placement::Member>& members,
                                               UnknownNames unknown) {
   placement::Member node{.name = options.name, .address = options.advertise};
-  if (!rpc::IsLoopback(node.address)) {
+  if (!transport::IsLoopback(node.address)) {
     const auto found = std::ranges::find_if(members, [&](const placement::Member& member) {
-      return member.name != options.name && rpc::IsLoopback(member.address);
+      return member.name != options.name && transport::IsLoopback(member.address);
     });
     if (found == members.end()) return std::nullopt;
     node = *found;
@@ -59,11 +59,11 @@ std::optional<Problem> FindAdvertisedLoopback(const ServerOptions& options,
 std::optional<Problem> FindLoopbackListener(const ServerOptions& options,
                                             const std::vector<placement::Member>& members) {
   if (options.listen.empty()) return std::nullopt;
-  const Result<rpc::ResolvedHost> listen = rpc::ResolveHost(options.listen);
+  const Result<transport::ResolvedHost> listen = transport::ResolveHost(options.listen);
   if (!listen.ok() || !listen.value().is_loopback) return std::nullopt;
   std::string why;
   if (!options.advertise.empty()) {
-    const Result<rpc::ResolvedHost> advertised = rpc::ResolveHost(options.advertise);
+    const Result<transport::ResolvedHost> advertised = transport::ResolveHost(options.advertise);
     if (!advertised.ok() || !advertised.value().is_loopback) {
       why = "other machines cannot reach it at " + options.advertise;
     }
@@ -73,7 +73,7 @@ std::optional<Problem> FindLoopbackListener(const ServerOptions& options,
     if (!remote) return std::nullopt;
     why = "the node at " + *remote + " cannot reach it";
   }
-  const bool is_name = !rpc::IsLoopback(options.listen);
+  const bool is_name = !transport::IsLoopback(options.listen);
   const std::string port = options.listen.substr(options.listen.rfind(':'));
   return Problem{.kind = "loopback_address",
                  .severity = Problem::Severity::kWarning,

@@ -30,8 +30,8 @@ bool IsIpAddress(const std::string& host) {
 
 bool IsLocalIpAddress(const HostPort& address) {
   if (!IsIpAddress(address.host)) return false;
-  const Result<rpc::ResolvedHost> host =
-      rpc::ResolveHost(FormatAddress(address.host, address.port));
+  const Result<transport::ResolvedHost> host =
+      transport::ResolveHost(FormatAddress(address.host, address.port));
   return host.ok() && host.value().is_local;
 }
 
@@ -52,7 +52,7 @@ Status CompleteJoinAddresses(ServerOptions* options) {
       RUTILE_ASSIGN_OR_RETURN(listen, ParseHostPort(options->listen));
     }
     if (listen.host.empty() || IsWildcardHost(listen.host)) {
-      RUTILE_ASSIGN_OR_RETURN(listen.host, rpc::LocalHostTowards(options->join));
+      RUTILE_ASSIGN_OR_RETURN(listen.host, transport::LocalHostTowards(options->join));
     }
     options->advertise = FormatAddress(listen.host, listen.port);
   }
@@ -73,7 +73,7 @@ void FollowListenAddress(FileSystem& files, ServerOptions* options) {
   if (options->listen.empty() || IsWildcardHost(now.host)) {
     now.host = before.host;
     if (IsIpAddress(before.host) && !IsLocalIpAddress(before) && !options->join.empty()) {
-      const Result<std::string> host = rpc::LocalHostTowards(options->join);
+      const Result<std::string> host = transport::LocalHostTowards(options->join);
       if (host.ok()) now.host = host.value();
     }
   } else if (!IsIpAddress(before.host) && IsIpAddress(now.host)) {
@@ -81,7 +81,7 @@ void FollowListenAddress(FileSystem& files, ServerOptions* options) {
   }
   const std::string address = FormatAddress(now.host, now.port);
   // A move to loopback is far more often a mistake, and would cut the node off.
-  if (rpc::IsLoopback(address) && !rpc::IsLoopback(saved.value())) return;
+  if (transport::IsLoopback(address) && !transport::IsLoopback(saved.value())) return;
   options->advertise = address;
 }
 

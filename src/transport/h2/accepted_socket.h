@@ -5,7 +5,7 @@
 
 #include "transport/h2/tls.h"
 
-namespace rutile::rpc {
+namespace rutile::transport {
 
 // A client's connected, non-blocking socket on its way to a new owner, who must close it.
 struct AcceptedSocket {
@@ -19,4 +19,4 @@ struct AcceptedSocket {
   std::string unsent = {};
 };
 
-}  // namespace rutile::rpc
+}  // namespace rutile::transport

@@ -8,7 +8,7 @@
 #include <ctime>
 #include <memory>
 
-namespace rutile::rpc {
+namespace rutile::transport {
 namespace {
 
 using Bio = std::unique_ptr<BIO, int (*)(BIO*)>;
@@ -91,4 +91,4 @@ Status CheckCertificate(const std::string& path, const std::string& host,
   return {};
 }
 
-}  // namespace rutile::rpc
+}  // namespace rutile::transport

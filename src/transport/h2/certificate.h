@@ -5,7 +5,7 @@
 
 #include "base/status.h"
 
-namespace rutile::rpc {
+namespace rutile::transport {
 
 // Why whoever dials `host` will not trust the first certificate of the file, as far as that can be
 // told from it: it has expired, or names other hosts (kInvalidArgument); or, kUnavailable, it is
@@ -17,4 +17,4 @@ Status CheckCertificate(const std::string& path, const std::string& host,
 // When the first certificate of the file expires, in seconds since 1970; 0 if there is none.
 std::int64_t ExpiryOfCertificate(const std::string& path);
 
-}  // namespace rutile::rpc
+}  // namespace rutile::transport

@@ -13,7 +13,7 @@
 #include "env/posix/thread_executor.h"
 #include "transport/h2/listen_address.h"
 
-namespace rutile::rpc {
+namespace rutile::transport {
 
 namespace {
 
@@ -75,4 +75,4 @@ Result<int> BeginConnect(const SocketAddress& address) {
   return Status(Code::kUnavailable, std::strerror(error));
 }
 
-}  // namespace rutile::rpc
+}  // namespace rutile::transport

@@ -7,7 +7,7 @@
 #include "base/status.h"
 #include "env/posix/event_loop.h"
 
-namespace rutile::rpc {
+namespace rutile::transport {
 
 // An address in the form that the system takes.
 struct SocketAddress {
@@ -24,4 +24,4 @@ void Resolve(const std::string& address, posix::EventLoop& loop,
 // A socket that is being connected to `address`. kUnavailable when that fails at once.
 Result<int> BeginConnect(const SocketAddress& address);
 
-}  // namespace rutile::rpc
+}  // namespace rutile::transport

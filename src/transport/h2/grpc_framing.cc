@@ -8,7 +8,7 @@
 #include <cstdint>
 #include <system_error>
 
-namespace rutile::rpc {
+namespace rutile::transport {
 
 namespace {
 
@@ -166,4 +166,4 @@ bool CanUnfold(std::string_view encoding) {
   return encoding == "identity" || encoding == "gzip" || encoding == "deflate";
 }
 
-}  // namespace rutile::rpc
+}  // namespace rutile::transport

@@ -11,7 +11,7 @@
 #include "transport/stream.h"
 
 // How gRPC lies in HTTP/2: github.com/grpc/grpc, doc/PROTOCOL-HTTP2.md and doc/statuscodes.md.
-namespace rutile::rpc {
+namespace rutile::transport {
 
 inline constexpr std::size_t kPrefixBytes = 5;
 
@@ -46,4 +46,4 @@ bool IsGrpc(std::string_view content_type);
 inline constexpr std::string_view kTakenEncodings = "identity,deflate,gzip";
 bool CanUnfold(std::string_view encoding);
 
-}  // namespace rutile::rpc
+}  // namespace rutile::transport

@@ -19,7 +19,7 @@
 #include "transport/h2/h2_sender.h"
 #include "transport/h2/listen_address.h"
 
-namespace rutile::rpc {
+namespace rutile::transport {
 
 namespace {
 
@@ -477,4 +477,4 @@ posix::EventLoop& SharedClientLoop() {
   return *loop;
 }
 
-}  // namespace rutile::rpc
+}  // namespace rutile::transport

@@ -15,7 +15,7 @@
 #include "env/posix/posix_clock.h"
 #include "transport/h2/grpc_framing.h"
 
-namespace rutile::rpc {
+namespace rutile::transport {
 
 namespace {
 
@@ -762,4 +762,4 @@ Duration H2Connection::LookForLife() {
   return options_.keepalive_timeout;
 }
 
-}  // namespace rutile::rpc
+}  // namespace rutile::transport

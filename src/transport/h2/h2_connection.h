@@ -21,7 +21,7 @@
 
 struct nghttp2_session;
 
-namespace rutile::rpc {
+namespace rutile::transport {
 
 class H2Connection;
 
@@ -262,4 +262,4 @@ class H2Connection : public posix::EventLoop::Watcher,
   Instant probed_ = {};  // When a ping was sent that nothing has followed; zero: none.
 };
 
-}  // namespace rutile::rpc
+}  // namespace rutile::transport

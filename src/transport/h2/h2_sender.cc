@@ -7,7 +7,7 @@
 #include "base/exceptions.h"
 #include "transport/h2/grpc_framing.h"
 
-namespace rutile::rpc {
+namespace rutile::transport {
 
 std::size_t H2Sender::Send(const Message& message) {
   bool move = false;
@@ -142,4 +142,4 @@ std::size_t H2Sender::waiting() const {
   return pending_.size() + (stream == nullptr ? 0 : stream->unsent());
 }
 
-}  // namespace rutile::rpc
+}  // namespace rutile::transport

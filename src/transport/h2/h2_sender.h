@@ -12,7 +12,7 @@
 #include "transport/h2/h2_connection.h"
 #include "transport/stream.h"
 
-namespace rutile::rpc {
+namespace rutile::transport {
 
 // The sending side of a stream of HTTP/2: messages are encoded by who sends them and written by the
 // loop of the connection, in their order.
@@ -67,4 +67,4 @@ class H2Sender final : public StreamSender, public std::enable_shared_from_this<
   bool closed_ GUARDED_BY(mutex_) = false;
 };
 
-}  // namespace rutile::rpc
+}  // namespace rutile::transport

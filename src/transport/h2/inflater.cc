@@ -7,7 +7,7 @@
 
 #include "base/check.h"
 
-namespace rutile::rpc {
+namespace rutile::transport {
 
 namespace {
 
@@ -49,4 +49,4 @@ Result<std::size_t> Inflater::Step(std::string_view compressed, std::string* out
   return offered - z.avail_in;
 }
 
-}  // namespace rutile::rpc
+}  // namespace rutile::transport

@@ -7,7 +7,7 @@
 
 #include "base/status.h"
 
-namespace rutile::rpc {
+namespace rutile::transport {
 
 // Unfolds what was compressed with gzip or deflate, piece by piece.
 class Inflater {
@@ -32,4 +32,4 @@ class Inflater {
   bool ended_ = false;
 };
 
-}  // namespace rutile::rpc
+}  // namespace rutile::transport

@@ -14,7 +14,7 @@
 
 #include "base/host_port.h"
 
-namespace rutile::rpc {
+namespace rutile::transport {
 
 namespace {
 
@@ -189,4 +189,4 @@ bool IsLoopback(const std::string& address) {
   return host == "localhost" || host == "[::1]" || (is_number && host.starts_with("127."));
 }
 
-}  // namespace rutile::rpc
+}  // namespace rutile::transport

@@ -5,7 +5,7 @@
 #include "base/status.h"
 #include "base/time.h"
 
-namespace rutile::rpc {
+namespace rutile::transport {
 
 // The parts of an address; the host without brackets.
 struct HostAndPort {
@@ -46,4 +46,4 @@ Status ExplainBindFailure(const std::string& address);
 // Whether only this machine can reach it, as far as the text tells.
 bool IsLoopback(const std::string& address);
 
-}  // namespace rutile::rpc
+}  // namespace rutile::transport

@@ -10,7 +10,7 @@
 
 #include "transport/h2/grpc_framing.h"
 
-namespace rutile::rpc {
+namespace rutile::transport {
 
 namespace {
 
@@ -212,4 +212,4 @@ bool MessageReader::Refuse(Status why, Taker& taker) {
   return false;
 }
 
-}  // namespace rutile::rpc
+}  // namespace rutile::transport

@@ -8,7 +8,7 @@
 #include "base/status.h"
 #include "transport/h2/inflater.h"
 
-namespace rutile::rpc {
+namespace rutile::transport {
 
 // Makes messages out of the bytes that come on a stream of gRPC: each has a prefix of five bytes,
 // and may be compressed. Keeps what is not whole yet.
@@ -72,4 +72,4 @@ class MessageReader {
   std::string unfolded_;
 };
 
-}  // namespace rutile::rpc
+}  // namespace rutile::transport

@@ -11,7 +11,7 @@
 #include "proto/tikvpb.pb.h"
 #include "transport/h2/grpc_framing.h"
 
-namespace rutile::rpc {
+namespace rutile::transport {
 namespace {
 
 using ::testing::ElementsAre;
@@ -201,4 +201,4 @@ TEST(MessageReader, NonsenseIsRefusedWithWhatItIs) {
 }
 
 }  // namespace
-}  // namespace rutile::rpc
+}  // namespace rutile::transport

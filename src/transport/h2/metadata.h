@@ -8,7 +8,7 @@
 #include <utility>
 #include <vector>
 
-namespace rutile::rpc {
+namespace rutile::transport {
 
 // Further headers of a call, with names in lower case.
 using Metadata = std::vector<std::pair<std::string, std::string>>;
@@ -33,4 +33,4 @@ inline Metadata ShowingToken(const std::string& token) {
   return {{std::string(kAuthorization), std::string(kBearer) + token}};
 }
 
-}  // namespace rutile::rpc
+}  // namespace rutile::transport

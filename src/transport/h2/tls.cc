@@ -15,7 +15,7 @@
 
 #include "base/check.h"
 
-namespace rutile::rpc {
+namespace rutile::transport {
 namespace {
 
 // "h2", as ALPN has it.
@@ -268,4 +268,4 @@ void TlsSession::TakeOutput(std::string* out) {
   ::BIO_read(bio, out->data() + before, static_cast<int>(size));
 }
 
-}  // namespace rutile::rpc
+}  // namespace rutile::transport

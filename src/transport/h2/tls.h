@@ -11,7 +11,7 @@
 struct ssl_ctx_st;
 struct ssl_st;
 
-namespace rutile::rpc {
+namespace rutile::transport {
 
 // What connections of one side have in common: certificates, keys, whom to trust. TLS 1.2 or later,
 // and HTTP/2 by ALPN. Safe from any thread.
@@ -74,4 +74,4 @@ class TlsSession {
   bool has_failed_ = false;
 };
 
-}  // namespace rutile::rpc
+}  // namespace rutile::transport

@@ -101,7 +101,7 @@ void List(Placement& placement, etcd::LeaseLeasesResponse* response, Done done) 
 // The renewals of one stream. Shared with those under way, which may outlive it.
 class Renewals : public std::enable_shared_from_this<Renewals> {
  public:
-  Renewals(Placement& placement, std::shared_ptr<StreamSender> sender)
+  Renewals(Placement& placement, std::shared_ptr<transport::StreamSender> sender)
       : placement_(placement), sender_(std::move(sender)) {}
 
   void Renew(std::int64_t id) {
@@ -146,15 +146,15 @@ class Renewals : public std::enable_shared_from_this<Renewals> {
   }
 
   Placement& placement_;
-  const std::shared_ptr<StreamSender> sender_;
+  const std::shared_ptr<transport::StreamSender> sender_;
   Mutex mutex_;
   std::size_t waiting_ GUARDED_BY(mutex_) = 0;
   bool half_closed_ GUARDED_BY(mutex_) = false;
 };
 
-class KeepAliveStream final : public TypedStreamHandler<etcd::LeaseKeepAliveRequest> {
+class KeepAliveStream final : public transport::TypedStreamHandler<etcd::LeaseKeepAliveRequest> {
  public:
-  KeepAliveStream(Placement& placement, std::shared_ptr<StreamSender> sender)
+  KeepAliveStream(Placement& placement, std::shared_ptr<transport::StreamSender> sender)
       : renewals_(std::make_shared<Renewals>(placement, std::move(sender))) {}
 
   void OnTyped(const etcd::LeaseKeepAliveRequest& request) override {
@@ -189,7 +189,7 @@ void RegisterEtcdLeases(Placement& placement, Methods* methods) {
       });
   methods->HandleStream<etcd::LeaseKeepAliveRequest>(
       service + "LeaseKeepAlive",
-      [&placement](const std::string&, std::shared_ptr<StreamSender> sender) {
+      [&placement](const std::string&, std::shared_ptr<transport::StreamSender> sender) {
         return std::make_unique<KeepAliveStream>(placement, std::move(sender));
       });
 }

@@ -47,7 +47,7 @@ void FillEvent(const ValueEvent& event, mvccpb::Event* out) {
 
 class Watches final : public ValueStream {
  public:
-  Watches(Placement& placement, const Clock& clock, std::shared_ptr<StreamSender> sender)
+  Watches(Placement& placement, const Clock& clock, std::shared_ptr<transport::StreamSender> sender)
       : ValueStream(placement, std::move(sender)), clock_(clock) {}
 
   void OnRequest(const etcd::WatchRequest& request) {
@@ -144,7 +144,8 @@ class Watches final : public ValueStream {
     Reply(id, now).set_created(true);
   }
 
-  std::unique_ptr<Message> Next(const placement::State& state) override REQUIRES(mutex_) {
+  std::unique_ptr<transport::Message> Next(const placement::State& state) override
+      REQUIRES(mutex_) {
     while (replies_.empty()) {
       // One after the other has its turn, so that none waits for a busy one.
       const auto watch = watches_.upper_bound(turn_);
@@ -224,7 +225,7 @@ class Watches final : public ValueStream {
   bool progress_wanted_ GUARDED_BY(mutex_) = false;
 };
 
-class WatchStream final : public TypedStreamHandler<etcd::WatchRequest> {
+class WatchStream final : public transport::TypedStreamHandler<etcd::WatchRequest> {
  public:
   explicit WatchStream(std::shared_ptr<Watches> watches) : watches_(std::move(watches)) {}
 
@@ -241,7 +242,7 @@ class WatchStream final : public TypedStreamHandler<etcd::WatchRequest> {
 void RegisterEtcdWatches(Placement& placement, const Clock& clock, Methods* methods) {
   methods->HandleStream<etcd::WatchRequest>(
       "/etcdserverpb.Watch/Watch",
-      [&placement, &clock](const std::string&, std::shared_ptr<StreamSender> sender) {
+      [&placement, &clock](const std::string&, std::shared_ptr<transport::StreamSender> sender) {
         auto watches = std::make_shared<Watches>(placement, clock, std::move(sender));
         placement.WatchValues(watches);
         return std::make_unique<WatchStream>(std::move(watches));

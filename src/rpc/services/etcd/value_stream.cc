@@ -42,7 +42,7 @@ void ValueStream::SendPending() {
     pumping_ = true;
   }
   for (;;) {
-    std::unique_ptr<Message> message;
+    std::unique_ptr<transport::Message> message;
     std::optional<Status> end;
     std::uint64_t drained = 0;
     {

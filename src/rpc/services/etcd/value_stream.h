@@ -20,7 +20,7 @@ namespace rutile::rpc {
 // Safe from any thread. Whoever makes one calls placement's WatchValues with it.
 class ValueStream : public placement::ValueWatcher {
  public:
-  ValueStream(placement::Placement& placement, std::shared_ptr<StreamSender> sender)
+  ValueStream(placement::Placement& placement, std::shared_ptr<transport::StreamSender> sender)
       : placement_(placement), sender_(std::move(sender)) {}
 
   void OnValues() final { Pump(); }
@@ -33,7 +33,8 @@ class ValueStream : public placement::ValueWatcher {
  protected:
   // What is to be said next, from a state that does not get older; null: nothing at the moment.
   // Called by one thread at a time.
-  virtual std::unique_ptr<Message> Next(const placement::State& state) REQUIRES(mutex_) = 0;
+  virtual std::unique_ptr<transport::Message> Next(const placement::State& state)
+      REQUIRES(mutex_) = 0;
   // For Next(): what it returns is the last message, and the stream ends so.
   void EndAfterThis(Status status) REQUIRES(mutex_) { end_ = std::move(status); }
   // Sends what Next() gives until there is nothing, or the client has enough to read. Whoever comes
@@ -41,7 +42,7 @@ class ValueStream : public placement::ValueWatcher {
   void Pump();
 
   placement::Placement& placement() const { return placement_; }
-  StreamSender& sender() const { return *sender_; }
+  transport::StreamSender& sender() const { return *sender_; }
 
   Mutex mutex_;
 
@@ -53,7 +54,7 @@ class ValueStream : public placement::ValueWatcher {
   void SendPending();
 
   placement::Placement& placement_;
-  const std::shared_ptr<StreamSender> sender_;
+  const std::shared_ptr<transport::StreamSender> sender_;
   bool pumping_ GUARDED_BY(mutex_) = false;
   bool again_ GUARDED_BY(mutex_) = false;
   bool held_ GUARDED_BY(mutex_) = false;  // Until the client has read what it has.

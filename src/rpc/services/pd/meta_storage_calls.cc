@@ -77,7 +77,7 @@ void Write(Placement& placement, const Request& request, placement::ValueOperati
 
 class MetaWatch final : public ValueStream {
  public:
-  MetaWatch(Placement& placement, std::shared_ptr<StreamSender> sender)
+  MetaWatch(Placement& placement, std::shared_ptr<transport::StreamSender> sender)
       : ValueStream(placement, std::move(sender)) {}
 
   // The first request counts; a client has no other.
@@ -99,7 +99,8 @@ class MetaWatch final : public ValueStream {
   }
 
  private:
-  std::unique_ptr<Message> Next(const placement::State& state) override REQUIRES(mutex_) {
+  std::unique_ptr<transport::Message> Next(const placement::State& state) override
+      REQUIRES(mutex_) {
     if (!feed_) return nullptr;
     const placement::ValueFeed::News news = feed_->Take(state.values, kMetaAnswerBytes);
     if (news.events.empty() && !news.compacted) return nullptr;
@@ -124,7 +125,7 @@ class MetaWatch final : public ValueStream {
   std::optional<placement::ValueFeed> feed_ GUARDED_BY(mutex_);
 };
 
-class MetaWatchStream final : public TypedStreamHandler<meta::WatchRequest> {
+class MetaWatchStream final : public transport::TypedStreamHandler<meta::WatchRequest> {
  public:
   explicit MetaWatchStream(std::shared_ptr<MetaWatch> watch) : watch_(std::move(watch)) {}
 
@@ -167,7 +168,8 @@ void RegisterMetaStorageCalls(Placement& placement, Methods* methods) {
               });
       });
   methods->HandleStream<meta::WatchRequest>(
-      service + "Watch", [&placement](const std::string&, std::shared_ptr<StreamSender> sender) {
+      service + "Watch",
+      [&placement](const std::string&, std::shared_ptr<transport::StreamSender> sender) {
         auto watch = std::make_shared<MetaWatch>(placement, std::move(sender));
         placement.WatchValues(watch);
         return std::make_unique<MetaWatchStream>(std::move(watch));

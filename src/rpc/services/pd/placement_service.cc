@@ -214,7 +214,7 @@ void PlacementService::RegisterIds(Methods* methods) {
   const ClusterId cluster = placement_.cluster();
   const std::string service = kPdService;
   methods->HandleStream<pdpb::TsoRequest>(
-      service + "Tso", [this](const std::string&, std::shared_ptr<StreamSender> sender) {
+      service + "Tso", [this](const std::string&, std::shared_ptr<transport::StreamSender> sender) {
         return NewTsoStream(
             [this](std::uint32_t count, Placement::TimestampDone done) {
               placement_.GetTimestamps(count, std::move(done));
@@ -290,7 +290,8 @@ void PlacementService::RegisterRoutes(Methods* methods) {
         done();
       });
   methods->HandleStream<pdpb::QueryRegionRequest>(
-      service + "QueryRegion", [this](const std::string&, std::shared_ptr<StreamSender> sender) {
+      service + "QueryRegion",
+      [this](const std::string&, std::shared_ptr<transport::StreamSender> sender) {
         return NewQueryRegionStream(placement_, std::move(sender));
       });
   HandlePlacementCall<pdpb::ScanRegionsRequest, pdpb::ScanRegionsResponse>(

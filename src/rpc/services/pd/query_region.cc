@@ -41,9 +41,9 @@ pdpb::QueryRegionResponse Answer(const Placement& placement,
   return response;
 }
 
-class QueryRegionStream final : public TypedStreamHandler<pdpb::QueryRegionRequest> {
+class QueryRegionStream final : public transport::TypedStreamHandler<pdpb::QueryRegionRequest> {
  public:
-  QueryRegionStream(const Placement& placement, std::shared_ptr<StreamSender> sender)
+  QueryRegionStream(const Placement& placement, std::shared_ptr<transport::StreamSender> sender)
       : placement_(placement), sender_(std::move(sender)) {}
 
   void OnTyped(const pdpb::QueryRegionRequest& request) override {
@@ -56,13 +56,13 @@ class QueryRegionStream final : public TypedStreamHandler<pdpb::QueryRegionReque
 
  private:
   const Placement& placement_;
-  const std::shared_ptr<StreamSender> sender_;
+  const std::shared_ptr<transport::StreamSender> sender_;
 };
 
 }  // namespace
 
-std::unique_ptr<StreamHandler> NewQueryRegionStream(const Placement& placement,
-                                                    std::shared_ptr<StreamSender> sender) {
+std::unique_ptr<transport::StreamHandler> NewQueryRegionStream(
+    const Placement& placement, std::shared_ptr<transport::StreamSender> sender) {
   return std::make_unique<QueryRegionStream>(placement, std::move(sender));
 }
 

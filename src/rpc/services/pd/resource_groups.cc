@@ -29,9 +29,10 @@ void DescribeDefaultGroup(groups::ResourceGroup* group) {
   SetNoLimits(group->mutable_r_u_settings()->mutable_r_u());
 }
 
-class TokenStream final : public TypedStreamHandler<groups::TokenBucketsRequest> {
+class TokenStream final : public transport::TypedStreamHandler<groups::TokenBucketsRequest> {
  public:
-  explicit TokenStream(std::shared_ptr<StreamSender> sender) : sender_(std::move(sender)) {}
+  explicit TokenStream(std::shared_ptr<transport::StreamSender> sender)
+      : sender_(std::move(sender)) {}
 
   void OnTyped(const groups::TokenBucketsRequest& all) override {
     groups::TokenBucketsResponse response;
@@ -50,7 +51,7 @@ class TokenStream final : public TypedStreamHandler<groups::TokenBucketsRequest>
   void OnClosed(const Status& /*status*/) override {}
 
  private:
-  const std::shared_ptr<StreamSender> sender_;
+  const std::shared_ptr<transport::StreamSender> sender_;
 };
 
 }  // namespace
@@ -86,7 +87,7 @@ void RegisterResourceGroups(Methods* methods, UnsupportedCalls* unsupported) {
       service + "DeleteResourceGroup", refuse(service + "DeleteResourceGroup"));
   methods->HandleStream<groups::TokenBucketsRequest>(
       service + "AcquireTokenBuckets",
-      [](const std::string& /*peer*/, std::shared_ptr<StreamSender> sender) {
+      [](const std::string& /*peer*/, std::shared_ptr<transport::StreamSender> sender) {
         return std::make_unique<TokenStream>(std::move(sender));
       });
 }

@@ -21,7 +21,8 @@ constexpr std::size_t kMaxWaiting = 10'000;
 // and a client stops for good when it sees time go back.
 class Requests : public std::enable_shared_from_this<Requests> {
  public:
-  Requests(TimestampSource source, ClusterId cluster, std::shared_ptr<StreamSender> sender)
+  Requests(TimestampSource source, ClusterId cluster,
+           std::shared_ptr<transport::StreamSender> sender)
       : source_(std::move(source)), cluster_(cluster), sender_(std::move(sender)) {}
 
   void Push(std::uint32_t count) {
@@ -100,7 +101,7 @@ class Requests : public std::enable_shared_from_this<Requests> {
 
   const TimestampSource source_;
   const ClusterId cluster_;
-  const std::shared_ptr<StreamSender> sender_;
+  const std::shared_ptr<transport::StreamSender> sender_;
   Mutex mutex_;
   std::deque<std::uint32_t> waiting_ GUARDED_BY(mutex_);  // Counts.
   bool busy_ GUARDED_BY(mutex_) = false;                  // Somebody pumps, or will.
@@ -108,9 +109,10 @@ class Requests : public std::enable_shared_from_this<Requests> {
   bool ended_ GUARDED_BY(mutex_) = false;
 };
 
-class TsoStream final : public TypedStreamHandler<pdpb::TsoRequest> {
+class TsoStream final : public transport::TypedStreamHandler<pdpb::TsoRequest> {
  public:
-  TsoStream(TimestampSource source, ClusterId cluster, std::shared_ptr<StreamSender> sender)
+  TsoStream(TimestampSource source, ClusterId cluster,
+            std::shared_ptr<transport::StreamSender> sender)
       : cluster_(cluster),
         requests_(std::make_shared<Requests>(std::move(source), cluster, std::move(sender))) {}
 
@@ -135,8 +137,8 @@ class TsoStream final : public TypedStreamHandler<pdpb::TsoRequest> {
 
 }  // namespace
 
-std::unique_ptr<StreamHandler> NewTsoStream(TimestampSource source, ClusterId cluster,
-                                            std::shared_ptr<StreamSender> sender) {
+std::unique_ptr<transport::StreamHandler> NewTsoStream(
+    TimestampSource source, ClusterId cluster, std::shared_ptr<transport::StreamSender> sender) {
   return std::make_unique<TsoStream>(std::move(source), cluster, std::move(sender));
 }
 

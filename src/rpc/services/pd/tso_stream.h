@@ -16,7 +16,7 @@ using TimestampSource =
 // The handler of one Tso stream: an answer for each request, in the order of the requests and with
 // timestamps that only grow. What cannot be answered ends the stream, so that the client looks for
 // the leader.
-std::unique_ptr<StreamHandler> NewTsoStream(TimestampSource source, ClusterId cluster,
-                                            std::shared_ptr<StreamSender> sender);
+std::unique_ptr<transport::StreamHandler> NewTsoStream(
+    TimestampSource source, ClusterId cluster, std::shared_ptr<transport::StreamSender> sender);
 
 }  // namespace rutile::rpc

@@ -19,9 +19,9 @@ using ::testing::IsEmpty;
 constexpr ClusterId kCluster{7};
 
 // Keeps what was sent.
-class Sender final : public StreamSender {
+class Sender final : public transport::StreamSender {
  public:
-  std::size_t Send(const Message& message) override {
+  std::size_t Send(const transport::Message& message) override {
     if (!ended) sent.push_back(static_cast<const pdpb::TsoResponse&>(message));
     return 0;
   }
@@ -66,7 +66,7 @@ class TsoStreamTest : public ::testing::Test {
 
   const std::shared_ptr<Sender> sender_ = std::make_shared<Sender>();
   std::deque<std::pair<std::uint32_t, Placement::TimestampDone>> asked_;
-  std::unique_ptr<StreamHandler> stream_ = NewTsoStream(
+  std::unique_ptr<transport::StreamHandler> stream_ = NewTsoStream(
       [this](std::uint32_t count, Placement::TimestampDone done) {
         if (at_once_) return Grant(count, std::move(done));
         asked_.emplace_back(count, std::move(done));

@@ -42,7 +42,7 @@ class BatchAnswers {
   };
 
   // `store` says how it is: beside the answers, whenever that has changed. It outlives the sender.
-  BatchAnswers(std::shared_ptr<StreamSender> sender, const StoreService& store,
+  BatchAnswers(std::shared_ptr<transport::StreamSender> sender, const StoreService& store,
                std::shared_ptr<BatchQuotas> quotas, const BatchLimits& limits)
       : sender_(std::move(sender)), store_(store), quotas_(std::move(quotas)), limits_(limits) {}
   ~BatchAnswers();
@@ -89,7 +89,7 @@ class BatchAnswers {
   void HoldAnswers(std::size_t bytes) REQUIRES(mutex_);
   void DropAnswers(std::size_t bytes) REQUIRES(mutex_);
 
-  const std::shared_ptr<StreamSender> sender_;
+  const std::shared_ptr<transport::StreamSender> sender_;
   const StoreService& store_;
   const std::shared_ptr<BatchQuotas> quotas_;
   const BatchLimits limits_;

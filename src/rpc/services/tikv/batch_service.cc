@@ -109,10 +109,11 @@ class PendingAnswer {
 };
 
 // Writes are started as soon as they are there. Reads wait until there is room for their answers.
-class BatchStream final : public TypedStreamHandler<BatchCommandsRequest>, public PartTaker {
+class BatchStream final : public transport::TypedStreamHandler<BatchCommandsRequest>,
+                          public transport::PartTaker {
  public:
   BatchStream(RawService& raw, TxnService& txn, StoreService& store,
-              std::shared_ptr<StreamSender> sender, std::shared_ptr<BatchQuotas> quotas,
+              std::shared_ptr<transport::StreamSender> sender, std::shared_ptr<BatchQuotas> quotas,
               const BatchLimits& limits, SlowRequests* slow, UnsupportedCalls* unsupported)
       : raw_(raw),
         txn_(txn),
@@ -140,8 +141,8 @@ class BatchStream final : public TypedStreamHandler<BatchCommandsRequest>, publi
   void OnHalfClosed() override { answers_->OnHalfClosed(); }
   void OnClosed(const Status& /*status*/) override { answers_->Close(); }
 
-  PartTaker* part_taker() override { return this; }
-  void OnPart(const Message& message) override;
+  transport::PartTaker* part_taker() override { return this; }
+  void OnPart(const transport::Message& message) override;
   void OnLargeField(std::string_view head, std::size_t bytes) override;
   void OnPartsEnd() override;
   bool Proceed() override;
@@ -203,10 +204,10 @@ class BatchStream final : public TypedStreamHandler<BatchCommandsRequest>, publi
   const BatchLimits limits_;
   SlowRequests* const slow_;
   UnsupportedCalls* const unsupported_;
-  const std::shared_ptr<const Caller> caller_;
+  const std::shared_ptr<const transport::Caller> caller_;
   const std::shared_ptr<BatchQuotas> quotas_;
   const std::shared_ptr<BatchAnswers> answers_;
-  const std::shared_ptr<StreamSender> sender_;
+  const std::shared_ptr<transport::StreamSender> sender_;
   std::deque<PutOff> put_off_;
   std::size_t put_off_bytes_ = 0;
   // The message that is coming in parts; null: none.
@@ -239,7 +240,7 @@ BatchStream::Place BatchStream::NextPlace() {
   return {.id = came_++, .message = coming_};
 }
 
-void BatchStream::OnPart(const Message& message) {
+void BatchStream::OnPart(const transport::Message& message) {
   const auto& part = static_cast<const BatchCommandsRequest&>(message);
   if (!CheckMessageSize(std::max(came_ + static_cast<std::size_t>(part.requests_size()),
                                  named_ + static_cast<std::size_t>(part.request_ids_size())))) {
@@ -444,7 +445,8 @@ bool BatchStream::DispatchStore(const Request& all, Place& place,
 
 void BatchService::Register(Methods* methods) {
   methods->HandleStream<BatchCommandsRequest>(
-      kBatchCommands, [this](const std::string& /*peer*/, std::shared_ptr<StreamSender> sender) {
+      kBatchCommands,
+      [this](const std::string& /*peer*/, std::shared_ptr<transport::StreamSender> sender) {
         return std::make_unique<BatchStream>(raw_, txn_, store_, std::move(sender), quotas_,
                                              limits_, slow_, unsupported_);
       });

@@ -39,7 +39,7 @@ struct Client {
   Inbox<Status> closed = {};
 };
 
-class ClientHandler final : public TypedStreamHandler<BatchCommandsResponse> {
+class ClientHandler final : public transport::TypedStreamHandler<BatchCommandsResponse> {
  public:
   explicit ClientHandler(std::shared_ptr<Client> client) : client_(std::move(client)) {}
   void OnTyped(const BatchCommandsResponse& response) override {
@@ -152,8 +152,8 @@ class BatchTest : public ::testing::Test {
   const std::shared_ptr<Client> client_ = std::make_shared<Client>();
   std::unique_ptr<BatchService> service_;
   std::unique_ptr<Server> server_;
-  std::unique_ptr<Channel> channel_;
-  std::shared_ptr<StreamSender> stream_;
+  std::unique_ptr<transport::Channel> channel_;
+  std::shared_ptr<transport::StreamSender> stream_;
   std::uint64_t next_id_ = 1;
 };
 
@@ -283,9 +283,9 @@ TEST_F(BatchTest, ACommandThatIsNotServedIsAnsweredSoThatNobodyAsksAgain) {
 }
 
 // In place of a wire.
-class SentMessages final : public StreamSender {
+class SentMessages final : public transport::StreamSender {
  public:
-  std::size_t Send(const Message& message) override {
+  std::size_t Send(const transport::Message& message) override {
     messages.Put(static_cast<const BatchCommandsResponse&>(message));
     return 0;
   }
@@ -301,7 +301,7 @@ TEST_F(BatchTest, ReadsOfALargeMessageWaitBehindOthers) {
   service.Register(&methods);
   const auto sent = std::make_shared<SentMessages>();
   const auto stream = std::get<Methods::Stream>(*methods.Find(kStream)).open("client", sent);
-  PartTaker& parts = *stream->part_taker();
+  transport::PartTaker& parts = *stream->part_taker();
   // The client does not take the answer to the first one.
   const std::string long_key(900, 'k');
   BatchCommandsRequest whole;

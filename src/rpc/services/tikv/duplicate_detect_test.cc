@@ -19,9 +19,9 @@ using ::testing::HasSubstr;
 using ::testing::IsEmpty;
 using ::testing::SizeIs;
 
-class DuplicateResponses final : public StreamSender {
+class DuplicateResponses final : public transport::StreamSender {
  public:
-  std::size_t Send(const Message& message) override {
+  std::size_t Send(const transport::Message& message) override {
     if (!end) sent.push_back(static_cast<const DuplicateDetectResponse&>(message));
     return 0;
   }
@@ -39,7 +39,7 @@ class DuplicateDetect : public kv::testing::TxnStores {
   using Pairs = std::map<std::string, std::string>;
   struct Call {
     std::shared_ptr<DuplicateResponses> responses = std::make_shared<DuplicateResponses>();
-    std::unique_ptr<StreamHandler> handler = {};
+    std::unique_ptr<transport::StreamHandler> handler = {};
   };
 
   DuplicateDetect() { regions_ = 2; }

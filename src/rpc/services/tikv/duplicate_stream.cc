@@ -21,7 +21,7 @@ using import_sstpb::DuplicateDetectResponse;
 class DuplicatePump : public std::enable_shared_from_this<DuplicatePump> {
  public:
   DuplicatePump(std::shared_ptr<kv::DuplicateScan> scan, std::shared_ptr<MemoryQuota> quota,
-                std::shared_ptr<StreamSender> sender)
+                std::shared_ptr<transport::StreamSender> sender)
       : scan_(std::move(scan)), quota_(std::move(quota)), sender_(std::move(sender)) {}
 
   void ReadPage() {
@@ -93,7 +93,7 @@ class DuplicatePump : public std::enable_shared_from_this<DuplicatePump> {
 
   const std::shared_ptr<kv::DuplicateScan> scan_;
   const std::shared_ptr<MemoryQuota> quota_;
-  const std::shared_ptr<StreamSender> sender_;
+  const std::shared_ptr<transport::StreamSender> sender_;
   Mutex mutex_;
   QuotaCharge unsent_ GUARDED_BY(mutex_);
   bool awaits_drain_ GUARDED_BY(mutex_) = false;
@@ -112,9 +112,9 @@ Status CheckDuplicateRequest(const DuplicateDetectRequest& request, const Served
   return has_keyspaces ? CheckKeys(request, kMode) : Status();
 }
 
-class DuplicateStream final : public TypedStreamHandler<DuplicateDetectRequest> {
+class DuplicateStream final : public transport::TypedStreamHandler<DuplicateDetectRequest> {
  public:
-  DuplicateStream(DuplicateStreamParts parts, std::shared_ptr<StreamSender> sender)
+  DuplicateStream(DuplicateStreamParts parts, std::shared_ptr<transport::StreamSender> sender)
       : parts_(std::move(parts)), sender_(std::move(sender)) {}
 
   void OnTyped(const DuplicateDetectRequest& request) override {
@@ -149,15 +149,15 @@ class DuplicateStream final : public TypedStreamHandler<DuplicateDetectRequest> 
   }
 
   const DuplicateStreamParts parts_;
-  const std::shared_ptr<StreamSender> sender_;
+  const std::shared_ptr<transport::StreamSender> sender_;
   bool has_request_ = false;
   std::shared_ptr<DuplicatePump> pump_;
 };
 
 }  // namespace
 
-std::unique_ptr<StreamHandler> NewDuplicateStream(const DuplicateStreamParts& parts,
-                                                  std::shared_ptr<StreamSender> sender) {
+std::unique_ptr<transport::StreamHandler> NewDuplicateStream(
+    const DuplicateStreamParts& parts, std::shared_ptr<transport::StreamSender> sender) {
   return std::make_unique<DuplicateStream>(parts, std::move(sender));
 }
 

@@ -22,7 +22,7 @@ struct DuplicateStreamParts {
 
 // Returns the handler of one ImportSST/DuplicateDetect call: one request, answered with a stream of
 // pages. The next page is read only after the previous one was written to the connection.
-std::unique_ptr<StreamHandler> NewDuplicateStream(const DuplicateStreamParts& parts,
-                                                  std::shared_ptr<StreamSender> sender);
+std::unique_ptr<transport::StreamHandler> NewDuplicateStream(
+    const DuplicateStreamParts& parts, std::shared_ptr<transport::StreamSender> sender);
 
 }  // namespace rutile::rpc

@@ -14,9 +14,10 @@ namespace {
 using import_sstpb::IngestResponse;
 
 // A description of the load, then its pairs, then one answer.
-class LoadStream final : public TypedStreamHandler<import_sstpb::WriteRequest> {
+class LoadStream final : public transport::TypedStreamHandler<import_sstpb::WriteRequest> {
  public:
-  LoadStream(kv::Imports& imports, const Served& served, std::shared_ptr<StreamSender> sender)
+  LoadStream(kv::Imports& imports, const Served& served,
+             std::shared_ptr<transport::StreamSender> sender)
       : imports_(imports), served_(served), sender_(std::move(sender)) {}
 
   void OnTyped(const import_sstpb::WriteRequest& request) override {
@@ -82,7 +83,7 @@ class LoadStream final : public TypedStreamHandler<import_sstpb::WriteRequest> {
 
   kv::Imports& imports_;
   const Served& served_;
-  const std::shared_ptr<StreamSender> sender_;
+  const std::shared_ptr<transport::StreamSender> sender_;
   std::optional<import_sstpb::SSTMeta> meta_;
   std::unique_ptr<kv::Imports::Load> load_;  // Null: the pairs are not kept.
   bool has_failed_ = false;
@@ -109,7 +110,8 @@ void ImportService::Register(Methods* methods) {
   methods->Handle<import_sstpb::SwitchModeRequest, import_sstpb::SwitchModeResponse>(
       service + "SwitchMode", [](const auto&, auto*, Done done) { done(); });
   methods->HandleStream<import_sstpb::WriteRequest>(
-      service + "Write", [this](const std::string& /*peer*/, std::shared_ptr<StreamSender> sender) {
+      service + "Write",
+      [this](const std::string& /*peer*/, std::shared_ptr<transport::StreamSender> sender) {
         return std::make_unique<LoadStream>(*imports_, served_, std::move(sender));
       });
   methods->Handle<import_sstpb::IngestRequest, IngestResponse>(
@@ -124,7 +126,7 @@ void ImportService::Register(Methods* methods) {
       });
   methods->HandleStream<import_sstpb::DuplicateDetectRequest>(
       service + "DuplicateDetect",
-      [this](const std::string& /*peer*/, std::shared_ptr<StreamSender> sender) {
+      [this](const std::string& /*peer*/, std::shared_ptr<transport::StreamSender> sender) {
         return NewDuplicateStream(duplicates_, std::move(sender));
       });
 }

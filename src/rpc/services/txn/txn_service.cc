@@ -84,7 +84,7 @@ kv::TxnDone<txn::Outcome> AnswerErrors(Response* response, TxnService::Finished 
       [](const txn::Outcome& outcome, Response* out) { FillErrors(outcome.errors, out); });
 }
 
-kv::RegionResolver::Reach ReachOf(std::shared_ptr<const Caller> caller) {
+kv::RegionResolver::Reach ReachOf(std::shared_ptr<const transport::Caller> caller) {
   if (caller == nullptr) return {};
   return [caller = std::move(caller)](std::string_view key) { return caller->MayRead(key); };
 }
@@ -409,7 +409,7 @@ void TxnService::ScanLock(const kvrpcpb::ScanLockRequest& request,
 
 void TxnService::ResolveLock(const kvrpcpb::ResolveLockRequest& request,
                              kvrpcpb::ResolveLockResponse* response, Finished done,
-                             std::shared_ptr<const Caller> caller) {
+                             std::shared_ptr<const transport::Caller> caller) {
   if (Refused(request, served_, response, done)) return;
   if (request.keys_size() > 0) {
     return txn_.Resolve(ToHeader(request.context()),
@@ -466,7 +466,7 @@ void TxnService::PessimisticLock(const kvrpcpb::PessimisticLockRequest& request,
 
 void TxnService::PessimisticRollback(const kvrpcpb::PessimisticRollbackRequest& request,
                                      kvrpcpb::PessimisticRollbackResponse* response, Finished done,
-                                     std::shared_ptr<const Caller> caller) {
+                                     std::shared_ptr<const transport::Caller> caller) {
   if (Refused(request, served_, response, done)) return;
   if (request.keys_size() == 0) {
     return kv::RegionResolver::RollBackPessimistic(

@@ -35,14 +35,14 @@ class TxnService {
   void ScanLock(const kvrpcpb::ScanLockRequest&, kvrpcpb::ScanLockResponse*, Finished done);
   // Without keys it ends the locks that `caller` may read, as does PessimisticRollback().
   void ResolveLock(const kvrpcpb::ResolveLockRequest&, kvrpcpb::ResolveLockResponse*, Finished done,
-                   std::shared_ptr<const Caller> caller);
+                   std::shared_ptr<const transport::Caller> caller);
   void CheckTxnStatus(const kvrpcpb::CheckTxnStatusRequest&, kvrpcpb::CheckTxnStatusResponse*,
                       Finished done);
   void PessimisticLock(const kvrpcpb::PessimisticLockRequest&, kvrpcpb::PessimisticLockResponse*,
                        Finished done);
   void PessimisticRollback(const kvrpcpb::PessimisticRollbackRequest&,
                            kvrpcpb::PessimisticRollbackResponse*, Finished done,
-                           std::shared_ptr<const Caller> caller);
+                           std::shared_ptr<const transport::Caller> caller);
   void CheckSecondaryLocks(const kvrpcpb::CheckSecondaryLocksRequest&,
                            kvrpcpb::CheckSecondaryLocksResponse*, Finished done);
   void TxnHeartBeat(const kvrpcpb::TxnHeartBeatRequest&, kvrpcpb::TxnHeartBeatResponse*,

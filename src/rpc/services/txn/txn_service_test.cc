@@ -401,7 +401,7 @@ TEST_F(TxnServiceTest, AResolveWithoutKeysFindsThem) {
 }
 
 TEST_F(TxnServiceTest, AResolveWithoutKeysLeavesThoseOfOtherUsersAlone) {
-  class ReaderOfB final : public Caller {
+  class ReaderOfB final : public transport::Caller {
     std::optional<Denial> Admit(std::string_view /*method*/,
                                 const google::protobuf::MessageLite* /*request*/) const override {
       return std::nullopt;
