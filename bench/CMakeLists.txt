@@ -94,6 +94,6 @@ target_link_libraries(rutile_gaps_bench PRIVATE rutile_client_grpc rutile_proto 
 
 # Which replicas move in a large cluster.
 add_executable(rutile_plan_bench plan/plan_bench.cc
-               ${PROJECT_SOURCE_DIR}/src/placement/testing/planned_world.cc)
-target_link_libraries(rutile_plan_bench PRIVATE rutile_placement CLI11::CLI11 fmt::fmt rutile_options
+               ${PROJECT_SOURCE_DIR}/src/schedule/testing/planned_world.cc)
+target_link_libraries(rutile_plan_bench PRIVATE rutile_schedule CLI11::CLI11 fmt::fmt rutile_options
                       rutile_warnings)

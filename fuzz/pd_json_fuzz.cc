@@ -24,7 +24,7 @@ void CheckError(const Status& status) {
 }
 
 void Check(std::string_view body) {
-  placement::SchedulingRules rules;
+  schedule::SchedulingRules rules;
   for (const auto& patch :
        {rpc::ParseLabelRule(body, kNowMs), rpc::ParseLabelRulePatch(body, kNowMs)}) {
     CheckError(patch.status());
@@ -43,8 +43,8 @@ void Check(std::string_view body) {
   CheckError(rpc::ParseNewKeyspace(body).status());
 
   const std::string stored = EncodeSchedulingRules(rules);
-  if (stored.size() > placement::SchedulingRules::kMaxEncodedBytes) return;
-  RUTILE_CHECK(placement::DecodeSchedulingRules(stored) == rules, "storing changed the rules");
+  if (stored.size() > schedule::SchedulingRules::kMaxEncodedBytes) return;
+  RUTILE_CHECK(schedule::DecodeSchedulingRules(stored) == rules, "storing changed the rules");
   const auto shown =
       rpc::ParseLabelRulePatch(R"({"sets":)" + rpc::PdLabelRules(rules, kNowMs) + "}", kNowMs);
   RUTILE_CHECK(shown.value().sets == rules.pauses, "showing changed the rules");

@@ -16,7 +16,7 @@
 #include "bench/median.h"
 #include "schedule/testing/planned_world.h"
 
-namespace rutile::placement {
+namespace rutile::schedule {
 namespace {
 
 using State = Picture::Store::State;
@@ -156,14 +156,14 @@ int Run(const Size& size) {
 }
 
 }  // namespace
-}  // namespace rutile::placement
+}  // namespace rutile::schedule
 
 int main(int argc, char** argv) {
   CLI::App app("What placement's planner decides in a large cluster, and how long that takes it");
-  rutile::placement::Size size;
+  rutile::schedule::Size size;
   app.add_option("--nodes", size.stores)->capture_default_str()->check(CLI::Range(6, 10'000));
   app.add_option("--regions", size.regions)->capture_default_str()->check(CLI::PositiveNumber);
   app.add_option("--seed", size.seed)->capture_default_str();
   CLI11_PARSE(app, argc, argv);
-  return rutile::placement::Run(size);
+  return rutile::schedule::Run(size);
 }

@@ -38,8 +38,9 @@ class Cluster {
     store::ReplicaOptions replica = {};
     wal::Options wal = {};
     kv::GarbageCollector::Options garbage = {};
-    node::RegionSplitter::Options split = {};
-    node::Balancer::Options balance = {.plan_every = {}};  // An Operator moves replicas instead.
+    schedule::RegionSplitter::Options split = {};
+    schedule::Balancer::Options balance = {
+        .plan_every = {}};  // An Operator moves replicas instead.
     txn::MemoryLocks::Options memory_locks = {};
     std::size_t log_streams = 1;
     bool log_streams_change = false;  // From start to start, from one up to log_streams.

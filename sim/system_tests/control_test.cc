@@ -52,13 +52,14 @@ class ControlTest : public ::testing::Test {
   }
   void AddLearner(PeerId peer, Term placement_term) {
     const std::size_t leader = LeaderOf(store::kFirstUserRegion);
-    const node::RegionOrder order{
+    const schedule::RegionOrder order{
         .region = store::kFirstUserRegion,
         .epoch = Gate(leader).region->epoch,
         .steps = {{store::MemberStep::Kind::kAddLearner, {.id = peer, .store = cluster_.store(3)}}},
         .placement_term = placement_term};
     cluster_.node(3)->store().SendDatagram(
-        cluster_.store(leader), {.channel = node::Balancer::kChannel, .payload = Encode(order)});
+        cluster_.store(leader),
+        {.channel = schedule::Balancer::kChannel, .payload = Encode(order)});
   }
   bool HasFourthPeer() { return Gate(0).region->peers.size() == 4; }
 

@@ -17,9 +17,9 @@ namespace rutile::node {
 namespace {
 
 using Json = nlohmann::ordered_json;
-using placement::Order;
-using placement::Picture;
 using placement::StoreState;
+using schedule::Order;
+using schedule::Picture;
 
 constexpr std::uint64_t kMib = std::uint64_t{1} << 20;
 // People read no longer lists, and numbers say how many there are.
@@ -46,7 +46,8 @@ struct Stuck {
 
 class Description {
  public:
-  Description(const placement::Placement& placement, const DrawnCluster& drawn, Duration dead_after)
+  Description(const placement::Placement& placement, const schedule::DrawnCluster& drawn,
+              Duration dead_after)
       : placement_(placement),
         drawn_(drawn),
         dead_after_(dead_after),
@@ -101,7 +102,7 @@ class Description {
   Json NodeJson(std::size_t i) const {
     const placement::StoreStatus& store = drawn_.stores[i];
     const Picture::Store& drawn = drawn_.picture.stores[i];
-    const DrawnCluster::Share& share = drawn_.shares[i];
+    const schedule::DrawnCluster::Share& share = drawn_.shares[i];
     const bool is_silent = drawn.is_silent || store.silent_for > kNodeDownAfter;
     Json json = {{"store_id", store.info.id.value()},
                  {"name", store.info.name},
@@ -142,7 +143,7 @@ class Description {
       why = NameOf(order.from) + " is dead";
     } else if (drawn_.stores[order.from].state == StoreState::kLeaving) {
       why = NameOf(order.from) + " leaves";
-    } else if (HasFailedDisk(drawn_.stores[order.from], dead_after_)) {
+    } else if (schedule::HasFailedDisk(drawn_.stores[order.from], dead_after_)) {
       why = "the disk of " + NameOf(order.from) + " has been blocked for too long";
     } else if (order.kind == Order::Kind::kRemove) {
       why = "the region has too many replicas";
@@ -159,21 +160,21 @@ class Description {
   }
 
   const placement::Placement& placement_;
-  const DrawnCluster& drawn_;
+  const schedule::DrawnCluster& drawn_;
   const Duration dead_after_;
-  const StuckOperations operations_{drawn_};
+  const schedule::StuckOperations operations_{drawn_};
   const std::vector<placement::Member> members_ = placement_.members();
   std::vector<Stuck> stuck_;  // In the order of stores.
 };
 
 }  // namespace
 
-std::string ClusterJson(const placement::Placement& placement, const DrawnCluster& drawn,
+std::string ClusterJson(const placement::Placement& placement, const schedule::DrawnCluster& drawn,
                         Duration dead_after, const Health& health,
                         const std::vector<placement::NodeLoad>& history) {
   Json json = Description(placement, drawn, dead_after).Build();
   json.update(ParseJson<Json>(HealthJson(health)));
-  json["history"] = {{"seconds_apart", ToSeconds(LoadWatch::kEvery)},
+  json["history"] = {{"seconds_apart", ToSeconds(schedule::LoadWatch::kEvery)},
                      {"requests_per_second", Json::array()},
                      {"write_p99_seconds", Json::array()},
                      {"read_p99_seconds", Json::array()}};

@@ -103,7 +103,7 @@ store::Store::Observer Node::ObserverOf(const Environment& environment) {
       timestamps_->OnDatagram(from, datagram.payload);
     } else if (datagram.channel == HealthMonitor::kChannel) {
       health_->OnReport(from, datagram.payload);
-    } else if (datagram.channel == Balancer::kChannel) {
+    } else if (datagram.channel == schedule::Balancer::kChannel) {
       balancer_->OnOrder(datagram.payload);
     }
   };
@@ -145,7 +145,8 @@ Result<std::unique_ptr<Node>> Node::Open(Options options, Environment environmen
                [state = node->placement_state_] {
                  return state->View()->cluster_version >= placement::cluster_version::kManyRegions;
                },
-           .check_quorum_space = std::bind_front(&PeerDisks::CheckQuorumSpace, &node->peer_disks_),
+           .check_quorum_space =
+               std::bind_front(&schedule::PeerDisks::CheckQuorumSpace, &node->peer_disks_),
            .engine_history = engine.history},
           {.clock = environment.clock,
            .random = environment.random,
@@ -229,42 +230,44 @@ void Node::OpenServices(const Environment& environment) {
 }
 
 void Node::OpenUpkeep(const Environment& environment) {
-  splitter_ = std::make_unique<RegionSplitter>(options_.split,
-                                               RegionSplitter::Parts{.store = *store_,
-                                                                     .engine = *engine_,
-                                                                     .scheduler = txn_->scheduler(),
-                                                                     .placement = *placement_,
-                                                                     .executor = background_,
-                                                                     .clock = environment.clock});
-  merger_ = std::make_shared<RegionMerger>(RegionMerger::Parts{.store = *store_,
-                                                               .engine = *engine_,
-                                                               .scheduler = txn_->scheduler(),
-                                                               .placement = *placement_,
-                                                               .disks = peer_disks_,
-                                                               .executor = control_,
-                                                               .background = background_,
-                                                               .clock = clock_,
-                                                               .problems = problems_});
-  balancer_ = std::make_unique<Balancer>(
-      options_.balance,
-      Balancer::Parts{.store = *store_,
-                      .placement = *placement_,
-                      .merger = *merger_,
-                      .region_bytes = options_.split.region_bytes,
-                      .transfer_leadership = [this](RegionId region,
-                                                    PeerId to) { TransferLeadership(region, to); },
-                      .executor = control_,
-                      .clock = cluster_clock_,
-                      .logger = environment.logger,
-                      .problems = problems_});
-  load_ =
-      std::make_unique<LoadWatch>(LoadWatch::Parts{.store = *store_,
-                                                   .placement = *placement_,
-                                                   .write_time = store_->log_metrics().commit_time,
-                                                   .read_time = store_->log_metrics().read_time,
-                                                   .requests_so_far = environment.requests_so_far,
-                                                   .executor = control_,
-                                                   .splitter = *splitter_});
+  splitter_ = std::make_unique<schedule::RegionSplitter>(
+      options_.split, schedule::RegionSplitter::Parts{.store = *store_,
+                                                      .engine = *engine_,
+                                                      .scheduler = txn_->scheduler(),
+                                                      .placement = *placement_,
+                                                      .executor = background_,
+                                                      .clock = environment.clock});
+  merger_ = std::make_shared<schedule::RegionMerger>(
+      schedule::RegionMerger::Parts{.store = *store_,
+                                    .engine = *engine_,
+                                    .scheduler = txn_->scheduler(),
+                                    .placement = *placement_,
+                                    .disks = peer_disks_,
+                                    .executor = control_,
+                                    .background = background_,
+                                    .clock = clock_,
+                                    .problems = problems_});
+  balancer_ = std::make_unique<schedule::Balancer>(
+      options_.balance, schedule::Balancer::Parts{.store = *store_,
+                                                  .placement = *placement_,
+                                                  .merger = *merger_,
+                                                  .region_bytes = options_.split.region_bytes,
+                                                  .transfer_leadership =
+                                                      [this](RegionId region, PeerId to) {
+                                                        TransferLeadership(region, to);
+                                                      },
+                                                  .executor = control_,
+                                                  .clock = cluster_clock_,
+                                                  .logger = environment.logger,
+                                                  .problems = problems_});
+  load_ = std::make_unique<schedule::LoadWatch>(
+      schedule::LoadWatch::Parts{.store = *store_,
+                                 .placement = *placement_,
+                                 .write_time = store_->log_metrics().commit_time,
+                                 .read_time = store_->log_metrics().read_time,
+                                 .requests_so_far = environment.requests_so_far,
+                                 .executor = control_,
+                                 .splitter = *splitter_});
   garbage_ = std::make_unique<kv::GarbageCollector>(
       kv::GarbageCollector::Parts{
           .store = *store_,
@@ -331,13 +334,14 @@ void Node::Drain() {
 }
 
 bool Node::CanHandOver() const {
-  return !LeaderHandover()
+  return !schedule::LeaderHandover()
               .Next(options_.identity.store, store_->Gates(), placement_->Stores(), clock_.Now())
               .empty();
 }
 
-DrawnCluster Node::Draw() const {
-  DrawnCluster drawn = DrawCluster(*placement_, dead_after_, /*at_least=*/clock_.Now() - started_);
+schedule::DrawnCluster Node::Draw() const {
+  schedule::DrawnCluster drawn =
+      schedule::DrawCluster(*placement_, dead_after_, /*at_least=*/clock_.Now() - started_);
   drawn.move_ages = balancer_->moves().Ages(cluster_clock_.Now());
   return drawn;
 }

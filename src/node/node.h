@@ -56,8 +56,8 @@ class Node {
     kv::TxnLimits txn = {};
     kv::GarbageCollector::Options garbage = {};
     kv::ReplicaComparison::Options comparison = {};
-    RegionSplitter::Options split = {};
-    Balancer::Options balance = {};
+    schedule::RegionSplitter::Options split = {};
+    schedule::Balancer::Options balance = {};
     // See placement::Placement::Options.
     std::uint64_t cluster_version = placement::cluster_version::kNewest;
     std::string zone = {};
@@ -104,7 +104,7 @@ class Node {
   // Asks `to` to lead a region that is led here, with the locks of transactions that stand in
   // memory; see store::Store::TransferLeadership.
   void TransferLeadership(RegionId region, PeerId to);
-  RegionSplitter& splitter() { return *splitter_; }
+  schedule::RegionSplitter& splitter() { return *splitter_; }
   // From now on the node hands leadership of its regions to others, as far as they can take it.
   // Returns at once.
   void Drain();
@@ -139,8 +139,8 @@ class Node {
   // docs/operations/status.md. `done` runs on an executor of the node.
   void CollectStatus(UniqueFunction<void(std::string json)> done, StatusScope scope = {});
   // The whole cluster as this node knows it, and the same as JSON; see ClusterJson. Any thread.
-  DrawnCluster Draw() const;
-  RegionMerger& merger() { return *merger_; }
+  schedule::DrawnCluster Draw() const;
+  schedule::RegionMerger& merger() { return *merger_; }
   std::string DescribeCluster() const;
 
  private:
@@ -165,7 +165,7 @@ class Node {
   Live<Duration> dead_after_;
   const std::function<ProcessStatus()> process_status_;
   ProblemRegistry problems_;
-  PeerDisks peer_disks_;
+  schedule::PeerDisks peer_disks_;
   std::unique_ptr<engine::KvEngine> engine_;
   std::shared_ptr<kv::GarbageFilter> garbage_filter_;
   // Also while no replica of placement's is here: on a node that joins it comes later.
@@ -177,10 +177,10 @@ class Node {
   std::unique_ptr<placement::Placement> placement_;
   std::unique_ptr<placement::TimestampRelay> timestamps_;
   std::unique_ptr<kv::TxnKv> txn_;
-  std::unique_ptr<RegionSplitter> splitter_;
-  std::shared_ptr<RegionMerger> merger_;
-  std::unique_ptr<Balancer> balancer_;
-  std::unique_ptr<LoadWatch> load_;
+  std::unique_ptr<schedule::RegionSplitter> splitter_;
+  std::shared_ptr<schedule::RegionMerger> merger_;
+  std::unique_ptr<schedule::Balancer> balancer_;
+  std::unique_ptr<schedule::LoadWatch> load_;
   std::unique_ptr<HealthMonitor> health_;
   std::unique_ptr<kv::GarbageCollector> garbage_;
   std::shared_ptr<kv::ReplicaComparison> comparison_;

@@ -45,7 +45,7 @@ std::string_view RoleName(store::PeerRole role) {
 
 Json HotJson(const StatusParts& parts) {
   Json all = Json::array();
-  for (const HotRange& range : parts.hot) {
+  for (const schedule::HotRange& range : parts.hot) {
     const std::optional<placement::Route> route = parts.placement.FindRoute(range.region);
     if (!route) continue;
     all.push_back({{"region", range.region.value()},

@@ -44,7 +44,7 @@ struct StatusParts {
   std::vector<std::pair<std::string, std::uint64_t>> engine = {};
   kv::GarbageCollector::Totals garbage = {};
   std::uint64_t filtered = 0;  // Records of transactions that compactions have left out.
-  std::vector<HotRange> hot = {};
+  std::vector<schedule::HotRange> hot = {};
   StatusScope scope = {};
   ProcessStatus process = {};
   std::string health_json = "{}";  // See HealthJson().

@@ -4,7 +4,6 @@ rutile_library(placement
     cluster/region_heartbeats.cc
     cluster/replacement.cc
     cluster/route_table.cc
-    cluster/scheduling_rules.cc
     cluster/store_report.cc
     command_limits.cc
     etcd/apply.cc
@@ -34,7 +33,6 @@ rutile_test(placement
     cluster/region_heartbeats_test.cc
     cluster/replacement_test.cc
     cluster/route_table_test.cc
-    cluster/scheduling_rules_test.cc
     cluster/store_report_test.cc
     command_limits_test.cc
     etcd/apply_test.cc

@@ -8,7 +8,6 @@
 #include "base/diagnostics/probe.h"
 #include "base/exceptions.h"
 #include "codec/integers.h"
-#include "placement/cluster/cluster_view.h"
 #include "store/disk/disk_monitor.h"
 #include "store/peer_message.h"
 

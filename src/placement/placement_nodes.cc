@@ -4,7 +4,6 @@
 #include <map>
 #include <utility>
 
-#include "placement/cluster/cluster_view.h"
 #include "placement/cluster/replacement.h"
 #include "placement/placement.h"
 
@@ -64,7 +63,7 @@ std::uint64_t Placement::replicas() const {
   constexpr std::uint64_t kUsual = 3;
   if (const std::uint64_t said = View()->replicas; said != 0) return said;
   if (options_.replicas != 0) {
-    return std::min<std::uint64_t>(options_.replicas, Picture::Region::kMostReplicas);
+    return std::min<std::uint64_t>(options_.replicas, kMaxReplicas);
   }
   return std::max<std::uint64_t>(kUsual, options_.nodes.size());
 }

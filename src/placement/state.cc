@@ -80,7 +80,7 @@ std::string EncodeMove(const Move& move) {
 
 Move GetMove(codec::Reader& reader) {
   Move move;
-  move.kind = static_cast<Order::Kind>(reader.Fixed8());
+  move.kind = static_cast<OperatorKind>(reader.Fixed8());
   move.from = StoreId(reader.Varint());
   move.to = StoreId(reader.Varint());
   move.peer = PeerId(reader.Varint());

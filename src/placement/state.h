@@ -15,7 +15,7 @@
 #include "base/mutex.h"
 #include "base/status.h"
 #include "placement/cluster/cluster_version.h"
-#include "placement/cluster/cluster_view.h"
+#include "placement/cluster/move.h"
 #include "placement/etcd/commands.h"
 #include "placement/etcd/values.h"
 #include "placement/keyspace/keyspace.h"
@@ -54,17 +54,6 @@ struct ServiceSafePoint {
 
   static constexpr std::uint64_t kNever = ~std::uint64_t{0};
   friend bool operator==(const ServiceSafePoint&, const ServiceSafePoint&) = default;
-};
-
-// A replica that is being moved, made or removed. Kept until it is done, so that whoever leads
-// placement next finishes what was begun.
-struct Move {
-  Order::Kind kind = Order::Kind::kReplace;
-  StoreId from = {};
-  StoreId to = {};
-  PeerId peer = {};  // The new one's.
-
-  friend bool operator==(const Move&, const Move&) = default;
 };
 
 // What placement replicates. Small and rarely written; routes are not in it, they are reported by

@@ -12,6 +12,7 @@ rutile_library(schedule
     plan/placement_group.cc
     plan/planner.cc
     plan/planner_ranges.cc
+    plan/scheduling_rules.cc
     region/merge_message.cc
     region/region_merger.cc
     region/region_splitter.cc
@@ -29,6 +30,7 @@ rutile_test(schedule
     plan/placement_group_test.cc
     plan/planner_ranges_test.cc
     plan/planner_test.cc
+    plan/scheduling_rules_test.cc
     region/merge_message_test.cc
     testing/planned_world.cc
   DEPS base codec env placement schedule store)

@@ -47,10 +47,10 @@ struct ServerOptions {
   // For how long versions are kept that were overwritten.
   Duration gc_life = Milliseconds(kUsualGcLifeMillis);
   kv::RawLimits raw = {};
-  std::uint64_t region_bytes = node::RegionSplitter::Options().region_bytes;
+  std::uint64_t region_bytes = schedule::RegionSplitter::Options().region_bytes;
   // A node that is silent for longer loses its replicas to others.
-  Duration replace_after = node::Balancer::Options().dead_after;
-  Duration merge_after = node::Balancer::Options().merge_after;
+  Duration replace_after = schedule::Balancer::Options().dead_after;
+  Duration merge_after = schedule::Balancer::Options().merge_after;
   // The highest version of the cluster that the node takes part in.
   std::uint64_t cluster_version = placement::cluster_version::kNewest;
   std::size_t processors = 1;  // That threads are started for.

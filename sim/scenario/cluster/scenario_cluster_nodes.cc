@@ -5,7 +5,7 @@
 #include <set>
 #include <utility>
 
-#include "placement/cluster/scheduling_rules.h"
+#include "schedule/plan/scheduling_rules.h"
 #include "sim/scenario/cluster/scenario_cluster.h"
 #include "sim/scenario/scenario_words.h"
 
@@ -17,13 +17,13 @@ namespace {
 
 // Returns a flag that is set when the pause is stored.
 std::shared_ptr<bool> PauseScheduling(node::Node& node, Duration ttl) {
-  placement::SchedulingRules rules;
+  schedule::SchedulingRules rules;
   rules.pauses["all"] = {.ranges = {KeyRange()},
                          .expires_at_ms = node.cluster_clock().WallMillis() +
                                           static_cast<std::uint64_t>(ToMilliseconds(ttl))};
   auto is_done = std::make_shared<bool>(false);
   node.placement().Execute(
-      placement::PutValue{.key = placement::SchedulingRules::kKey,
+      placement::PutValue{.key = schedule::SchedulingRules::kKey,
                           .value = EncodeSchedulingRules(rules)},
       [is_done](const Result<std::string>& result) { *is_done = result.ok(); });
   return is_done;
@@ -89,7 +89,7 @@ Status ClusterLevel::ReadBalance(ScenarioWords& words) {
 
 // A dead node is replaced when it has been silent for long enough.
 Duration ClusterLevel::Patience() const {
-  const node::Balancer::Options& balance = options_.balance;
+  const schedule::Balancer::Options& balance = options_.balance;
   return Seconds(20) +
          (balance.plan_every > Duration() ? balance.dead_after + Seconds(20) : Duration());
 }

@@ -18,24 +18,24 @@ constexpr std::uint64_t kFirstKey = 1'000'000;
 constexpr std::uint64_t kHotRegions = 4;
 constexpr std::uint64_t kPartsAtOnce = 500;
 
-node::DrawnCluster DrawAtLeader(Cluster& cluster) {
+schedule::DrawnCluster DrawAtLeader(Cluster& cluster) {
   const placement::Placement* placement = cluster.AnyPlacement();
   if (placement == nullptr) return {};
   return cluster.node(placement->self().value() - 1)->Draw();
 }
 
 // Empty if there is none.
-std::string Disorder(const node::DrawnCluster& drawn) {
-  using State = placement::Picture::Store::State;
+std::string Disorder(const schedule::DrawnCluster& drawn) {
+  using State = schedule::Picture::Store::State;
   if (!drawn.has_all_keys) return "some keys have no route";
   if (!drawn.under_way.empty()) return "replicas are on their way";
-  placement::Planner planner(drawn.picture, {});
+  schedule::Planner planner(drawn.picture, {});
   if (!planner.Heal().empty() || !planner.SpreadReplicas().empty()) return "replicas are to move";
   if (!planner.SpreadLeaders().empty()) return "leaders are to move";
   // Whatever the planner thinks of it.
   std::vector<std::size_t> replicas;
   for (std::size_t i = 0; i < drawn.stores.size(); ++i) {
-    const placement::Picture::Store& store = drawn.picture.stores[i];
+    const schedule::Picture::Store& store = drawn.picture.stores[i];
     const std::string& name = drawn.stores[i].info.name;
     if (store.state == State::kLeaving) return name + " has not left";
     if (store.is_silent && drawn.shares[i].regions > 0) return name + " is not replaced";
@@ -122,7 +122,8 @@ Status ClusterLevel::EndHeat() {
 Status ClusterLevel::Settle(Duration within) {
   const Duration limit = world_->Now() + within;
   while (Violation().empty()) {
-    world_->RunFor(node::kSilence + Seconds(1));  // So that a node that has just died is missed.
+    world_->RunFor(schedule::kSilence +
+                   Seconds(1));  // So that a node that has just died is missed.
     const std::string disorder = Disorder(DrawAtLeader(*cluster_));
     if (disorder.empty()) break;
     if (world_->Now() > limit) return Failure(disorder);

@@ -35,7 +35,7 @@ struct PlaygroundFlags {
   std::string dir = {};
   int base_port = 0;
   std::string api_version = "v1";
-  std::uint64_t region_bytes = node::RegionSplitter::Options().region_bytes;
+  std::uint64_t region_bytes = schedule::RegionSplitter::Options().region_bytes;
   std::string tidb = {};
 };
 

@@ -4,6 +4,8 @@
 #include <atomic>
 #include <utility>
 
+#include "schedule/plan/cluster_view.h"
+
 namespace rutile::node {
 namespace {
 
@@ -212,8 +214,8 @@ std::vector<Problem> HealthMonitor::OwnProblems(const HealthInput& input) const 
   const std::string name = self ? self->name : ToString(input.self);
   std::vector<Problem> problems = parts_.problems.All();
   const std::uint64_t free = parts_.store.disk().free_bytes();
-  const placement::Picture::Store space{.capacity_mib = (free + data_bytes_) >> 20,
-                                        .free_mib = free >> 20};
+  const schedule::Picture::Store space{.capacity_mib = (free + data_bytes_) >> 20,
+                                       .free_mib = free >> 20};
   if (const std::string reason = parts_.store.disk().reason(); !reason.empty()) {
     problems.push_back(DiskFullProblem(name, reason));
   } else if (space.IsFull()) {

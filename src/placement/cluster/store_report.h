@@ -11,6 +11,9 @@
 
 namespace rutile::placement {
 
+// The load that keeps one CPU busy, in simple requests per second.
+inline constexpr std::uint32_t kRequestsAProcessor = 20'000;
+
 // What clients ask of a node, and how it keeps up.
 struct NodeLoad {
   std::uint64_t requests_per_second = 0;

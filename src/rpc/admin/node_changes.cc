@@ -133,7 +133,7 @@ void SetNodeState(Placement& placement, const std::string& node, StoreState stat
 }
 
 void SetReplicas(Placement& placement, std::uint64_t replicas, UniqueFunction<void(Status)> done) {
-  constexpr std::uint64_t kMost = placement::Picture::Region::kMostReplicas;
+  constexpr std::uint64_t kMost = placement::kMaxReplicas;
   if (replicas == 0 || replicas > kMost) {
     return done(Status(Code::kInvalidArgument, "a region has 1 to " + std::to_string(kMost) +
                                                    " replicas, not " + std::to_string(replicas)));

@@ -182,9 +182,9 @@ void DescribeOperator(const placement::Placement& placement, RegionId region,
   if (move == state->moves.end()) return;
   response->set_status(pdpb::RUNNING);
   response->set_kind("region");
-  if (move->second.kind == placement::Order::Kind::kAdd) {
+  if (move->second.kind == placement::OperatorKind::kAdd) {
     response->set_desc("add-peer");
-  } else if (move->second.kind == placement::Order::Kind::kRemove) {
+  } else if (move->second.kind == placement::OperatorKind::kRemove) {
     response->set_desc("remove-peer");
   } else {
     // Clients wait for an operator with the first name.

@@ -63,7 +63,8 @@ std::string_view StateName(const StoreStatus& store) {
   return *store.silent_for > kDisconnected ? "Disconnected" : "Up";
 }
 
-Json StoreJson(const node::DrawnCluster& drawn, const StoreStatus& store, std::uint64_t now_ms) {
+Json StoreJson(const schedule::DrawnCluster& drawn, const StoreStatus& store,
+               std::uint64_t now_ms) {
   metapb::Store meta;
   ToProto(store.state, &meta);
   Json labels = Json::array();
@@ -78,8 +79,8 @@ Json StoreJson(const node::DrawnCluster& drawn, const StoreStatus& store, std::u
                {"status_address", store.news.status_address},
                {"state_name", StateName(store)}};
   const auto place = drawn.places.find(store.info.id);
-  const node::DrawnCluster::Share share =
-      place == drawn.places.end() ? node::DrawnCluster::Share() : drawn.shares[place->second];
+  const schedule::DrawnCluster::Share share =
+      place == drawn.places.end() ? schedule::DrawnCluster::Share() : drawn.shares[place->second];
   Json status = {{"capacity", std::to_string(store.news.free_mib + share.mib) + "MiB"},
                  {"available", std::to_string(store.news.free_mib) + "MiB"},
                  {"used_size", std::to_string(share.mib) + "MiB"},
@@ -161,7 +162,7 @@ std::string PdMembers(const std::string& scheme, const Placement& placement) {
   return DumpJson(json);
 }
 
-std::string PdStores(const node::DrawnCluster& drawn, const std::vector<StoreStatus>& stores,
+std::string PdStores(const schedule::DrawnCluster& drawn, const std::vector<StoreStatus>& stores,
                      unsigned states, std::uint64_t now_ms) {
   Json json = {{"count", 0}, {"stores", Json::array()}};
   for (const StoreStatus& store : stores) {
@@ -174,7 +175,7 @@ std::string PdStores(const node::DrawnCluster& drawn, const std::vector<StoreSta
   return DumpJson(json);
 }
 
-std::string PdStore(const node::DrawnCluster& drawn, const StoreStatus& store,
+std::string PdStore(const schedule::DrawnCluster& drawn, const StoreStatus& store,
                     std::uint64_t now_ms) {
   return DumpJson(StoreJson(drawn, store, now_ms));
 }
@@ -231,7 +232,7 @@ std::string PdEvictedStores(const std::vector<StoreStatus>& stores) {
   return DumpJson(Json{{"store-id-ranges", std::move(ranges)}});
 }
 
-std::string PdLabelRules(const placement::SchedulingRules& rules, std::uint64_t now_ms) {
+std::string PdLabelRules(const schedule::SchedulingRules& rules, std::uint64_t now_ms) {
   Json json = Json::array();
   for (const auto& [id, pause] : rules.pauses) {
     const std::uint64_t left_ms = pause.expires_at_ms - std::min(pause.expires_at_ms, now_ms);
@@ -251,15 +252,15 @@ std::string PdLabelRules(const placement::SchedulingRules& rules, std::uint64_t 
   return DumpJson(json);
 }
 
-std::string PdRuleGroup(const placement::SchedulingRules& rules, const std::string& id) {
+std::string PdRuleGroup(const schedule::SchedulingRules& rules, const std::string& id) {
   const auto group = rules.groups.find(id);
   if (group == rules.groups.end()) return "{}";
   return DumpJson(
       Json{{"id", id}, {"index", group->second.index}, {"override", group->second.overrides}});
 }
 
-std::string PdScheduleConfig(const placement::SchedulingRules& rules) {
-  const std::uint64_t limit = rules.merge_limit.value_or(placement::Planner::Limits().merges);
+std::string PdScheduleConfig(const schedule::SchedulingRules& rules) {
+  const std::uint64_t limit = rules.merge_limit.value_or(schedule::Planner::Limits().merges);
   return DumpJson(Json{{"merge-schedule-limit", limit}});
 }
 

@@ -5,9 +5,9 @@
 #include <string>
 #include <vector>
 
-#include "placement/cluster/scheduling_rules.h"
 #include "placement/placement.h"
 #include "schedule/balance/cluster_view_builder.h"
+#include "schedule/plan/scheduling_rules.h"
 
 namespace rutile::rpc {
 
@@ -20,10 +20,10 @@ std::string PdMember(const std::string& scheme, const placement::Member& member)
 std::string PdMembers(const std::string& scheme, const placement::Placement& placement);
 
 // Which states `stores` lists: bits by metapb.StoreState.
-std::string PdStores(const node::DrawnCluster& drawn,
+std::string PdStores(const schedule::DrawnCluster& drawn,
                      const std::vector<placement::StoreStatus>& stores, unsigned states,
                      std::uint64_t now_ms);
-std::string PdStore(const node::DrawnCluster& drawn, const placement::StoreStatus& store,
+std::string PdStore(const schedule::DrawnCluster& drawn, const placement::StoreStatus& store,
                     std::uint64_t now_ms);
 
 std::string PdRegion(const placement::Placement& placement, const placement::Route& route);
@@ -37,10 +37,10 @@ std::string PdSchedulers(const std::vector<placement::StoreStatus>& stores);
 std::string PdEvictedStores(const std::vector<placement::StoreStatus>& stores);
 
 // Each pause is shown as a label rule whose TTL is the time that it has left at `now_ms`.
-std::string PdLabelRules(const placement::SchedulingRules& rules, std::uint64_t now_ms);
+std::string PdLabelRules(const schedule::SchedulingRules& rules, std::uint64_t now_ms);
 // An unknown group is shown as an empty object.
-std::string PdRuleGroup(const placement::SchedulingRules& rules, const std::string& id);
-std::string PdScheduleConfig(const placement::SchedulingRules& rules);
+std::string PdRuleGroup(const schedule::SchedulingRules& rules, const std::string& id);
+std::string PdScheduleConfig(const schedule::SchedulingRules& rules);
 
 std::string PdKeyspace(const placement::Keyspace& keyspace);
 // `stores` is null if the request had no scope.

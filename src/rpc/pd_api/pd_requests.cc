@@ -98,7 +98,7 @@ Result<std::uint64_t> ReadPauseLabels(const BodyJson& labels) {
 }
 
 Status ReadLabelRule(const BodyJson& rule, std::uint64_t now_ms, LabelRulePatch* patch) {
-  placement::SchedulingPause pause;
+  schedule::SchedulingPause pause;
   RUTILE_ASSIGN_OR_RETURN(const std::uint64_t ttl, ReadPauseLabels(MemberOf(rule, "labels")));
   pause.expires_at_ms = now_ms + ttl;
   RUTILE_ASSIGN_OR_RETURN(std::string id, IdMember(rule, "id"));
@@ -171,7 +171,7 @@ Result<std::vector<std::string>> ParseRuleIds(std::string_view body) {
   return ReadRuleIds(ParseJson<BodyJson>(body));
 }
 
-Result<std::pair<std::string, placement::RuleGroup>> ParseRuleGroup(std::string_view body) {
+Result<std::pair<std::string, schedule::RuleGroup>> ParseRuleGroup(std::string_view body) {
   RUTILE_ASSIGN_OR_RETURN(const BodyJson json, ParseBody(body, BodyJson::value_t::object));
   RUTILE_ASSIGN_OR_RETURN(std::string id, IdMember(json, "id"));
   RUTILE_ASSIGN_OR_RETURN(const std::int64_t index, IndexMember(json));
@@ -179,9 +179,9 @@ Result<std::pair<std::string, placement::RuleGroup>> ParseRuleGroup(std::string_
   if (!overrides.is_null() && !overrides.is_boolean()) {
     return MalformedBody("'override' must be true or false");
   }
-  return std::pair(std::move(id), placement::RuleGroup{.index = index,
-                                                       .overrides = overrides.is_boolean() &&
-                                                                    overrides.get<bool>()});
+  return std::pair(std::move(id), schedule::RuleGroup{.index = index,
+                                                      .overrides = overrides.is_boolean() &&
+                                                                   overrides.get<bool>()});
 }
 
 Status CheckRuleDeletion(std::string_view group, std::string_view id) {

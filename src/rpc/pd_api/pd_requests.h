@@ -10,7 +10,7 @@
 
 #include "base/ids.h"
 #include "base/status.h"
-#include "placement/cluster/scheduling_rules.h"
+#include "schedule/plan/scheduling_rules.h"
 
 // Parsers for the JSON bodies of PD's HTTP routes. They are pure functions that run in linear time
 // and do not throw. They return kInvalidArgument for a malformed body, and kUnimplemented for a
@@ -20,7 +20,7 @@ namespace rutile::rpc {
 // Deletions are applied first.
 struct LabelRulePatch {
   std::vector<std::string> deletes = {};
-  std::map<std::string, placement::SchedulingPause> sets = {};
+  std::map<std::string, schedule::SchedulingPause> sets = {};
 };
 
 // The only supported label is schedule=deny with a TTL, which counts from `now_ms`.
@@ -28,7 +28,7 @@ Result<LabelRulePatch> ParseLabelRule(std::string_view body, std::uint64_t now_m
 Result<LabelRulePatch> ParseLabelRulePatch(std::string_view body, std::uint64_t now_ms);
 Result<std::vector<std::string>> ParseRuleIds(std::string_view body);
 
-Result<std::pair<std::string, placement::RuleGroup>> ParseRuleGroup(std::string_view body);
+Result<std::pair<std::string, schedule::RuleGroup>> ParseRuleGroup(std::string_view body);
 
 // These succeed if the request only deletes placement rules. TiDB sends such requests whenever it
 // drops a table.

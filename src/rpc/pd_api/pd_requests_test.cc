@@ -26,7 +26,7 @@ TEST(PdRequests, DurationsAreInGoNotation) {
 
 TEST(PdRequests, APauseHasRangesAndAnExpiry) {
   const LabelRulePatch patch = ParseLabelRule(LabelRuleWith(kPauseLabel, kPauseRange), 7).value();
-  const placement::SchedulingPause expected{.ranges = {{"a", ""}}, .expires_at_ms = 300'007};
+  const schedule::SchedulingPause expected{.ranges = {{"a", ""}}, .expires_at_ms = 300'007};
   EXPECT_EQ(patch.sets.at("r"), expected);
 }
 

@@ -39,7 +39,7 @@ class ResolvedTsCollector {
     for (const StoreId id : ids) resolved[id] = kStoreDoesNotCount;
     std::vector<placement::StoreInfo> pending;
     for (const placement::StoreStatus& store : node_.placement().Stores()) {
-      const bool is_down = store.silent_for && *store.silent_for > node::kSilence;
+      const bool is_down = store.silent_for && *store.silent_for > schedule::kSilence;
       if (!resolved.contains(store.info.id) || is_down || store.news.replicas == 0U) continue;
       resolved[store.info.id] = 0;
       pending.push_back(store.info);

@@ -51,7 +51,7 @@ void AddClusterRoutes(PdApi& api, node::Node& node) {
     return HttpResponse{.body = DumpJson(ReplicationConfig(placement))};
   });
   api.Get("config", [&placement, &clock = node.cluster_clock()](const HttpRequest&) {
-    const auto rules = ReadSchedulingRules(placement.View()->values, clock.WallMillis());
+    const auto rules = schedule::ReadSchedulingRules(placement.View()->values, clock.WallMillis());
     const nlohmann::json config = {
         {"cluster-version", node::kReportedVersion},
         {"replication", ReplicationConfig(placement)},

@@ -7,11 +7,11 @@
 #include <string>
 #include <vector>
 
-#include "placement/cluster/scheduling_rules.h"
 #include "rpc/http/testing.h"
 #include "rpc/pd_api/pd_api.h"
 #include "rpc/status/http_status.h"
 #include "rpc/testing/node_testing.h"
+#include "schedule/plan/scheduling_rules.h"
 
 namespace rutile::rpc {
 namespace {
@@ -134,7 +134,7 @@ TEST_F(PdRoutesTest, PausesAreKeptUntilTheyAreDeleted) {
   const std::string patch = R"({"deletes":["c","unknown"],"sets":[)" + PauseRule("d") + "]}";
   ASSERT_EQ(Send("PATCH", labels + "rules", patch).status, 200);
   ASSERT_EQ(Send("DELETE", labels + "rule/a%2Fb").status, 200);
-  const std::string long_key(2 * placement::SchedulingRules::kMaxEncodedBytes, '7');
+  const std::string long_key(2 * schedule::SchedulingRules::kMaxEncodedBytes, '7');
   EXPECT_EQ(Send("POST", labels + "rule", PauseRule("large", long_key)).status, 400);
   const Json left = Get(labels + "rules");
   ASSERT_EQ(left.size(), 1U);

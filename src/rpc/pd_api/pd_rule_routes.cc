@@ -1,7 +1,7 @@
 // PD's routes for label rules, placement rules, affinity groups and the schedule configuration.
 //
 // Rutile has no placement rules or affinity groups. Adding one fails, and deleting one succeeds
-// because it is then absent, as in PD. The rest is kept in placement::SchedulingRules.
+// because it is then absent, as in PD. The rest is kept in schedule::SchedulingRules.
 
 #include <functional>
 #include <optional>
@@ -10,15 +10,15 @@
 #include <utility>
 #include <vector>
 
-#include "placement/cluster/scheduling_rules.h"
 #include "rpc/pd_api/pd_json.h"
 #include "rpc/pd_api/pd_requests.h"
 #include "rpc/pd_api/pd_routes.h"
+#include "schedule/plan/scheduling_rules.h"
 
 namespace rutile::rpc {
 namespace {
 
-using placement::SchedulingRules;
+using schedule::SchedulingRules;
 
 // The rules are one of etcd's values, so changing them needs the right to write those.
 constexpr char kRuleRights[] = "/etcdserverpb.KV/Put";
@@ -26,7 +26,7 @@ constexpr char kRuleRights[] = "/etcdserverpb.KV/Put";
 // Reads the rules as of now, even on a follower.
 Result<SchedulingRules> CurrentRules(node::Node& node) {
   RUTILE_ASSIGN_OR_RETURN(const auto state, AwaitCurrentState(node.placement()));
-  return ReadSchedulingRules(state->values, node.cluster_clock().WallMillis());
+  return schedule::ReadSchedulingRules(state->values, node.cluster_clock().WallMillis());
 }
 
 // Applies `edit` atomically. Each lost race means that another request has succeeded.
@@ -36,12 +36,12 @@ Result<HttpResponse> UpdateRules(node::Node& node,
   for (int attempt = 0; attempt < kMaxAttempts; ++attempt) {
     RUTILE_ASSIGN_OR_RETURN(const auto state, AwaitCurrentState(node.placement()));
     const SchedulingRules before =
-        ReadSchedulingRules(state->values, node.cluster_clock().WallMillis());
+        schedule::ReadSchedulingRules(state->values, node.cluster_clock().WallMillis());
     SchedulingRules after = before;
     edit(&after);
     if (after == before) return HttpMessage(200, "There is nothing to change.");
     placement::CompareAndPutValue put{.key = SchedulingRules::kKey,
-                                      .value = EncodeSchedulingRules(after)};
+                                      .value = schedule::EncodeSchedulingRules(after)};
     if (put.value->size() > SchedulingRules::kMaxEncodedBytes) {
       return HttpMessage(400, "the scheduling rules would exceed " +
                                   std::to_string(SchedulingRules::kMaxEncodedBytes) +

@@ -8,17 +8,15 @@
 #include <utility>
 
 #include "base/diagnostics/probe.h"
-#include "placement/cluster/scheduling_rules.h"
 #include "schedule/balance/stuck_operations.h"
 #include "schedule/plan/placement_group.h"
+#include "schedule/plan/scheduling_rules.h"
 #include "store/repair/unsafe_recovery.h"
 
-namespace rutile::node {
+namespace rutile::schedule {
 namespace {
 
 using placement::Move;
-using placement::Order;
-using placement::Picture;
 using placement::Route;
 using StepKind = store::MemberStep::Kind;
 
@@ -402,11 +400,10 @@ void Balancer::Plan(const placement::State& state) {
   Mark(&drawn);
   LetGo(drawn);
   Welcome(drawn);
-  const placement::SchedulingRules rules =
-      ReadSchedulingRules(state.values, parts_.clock.WallMillis());
-  placement::Planner::Limits limits;
+  const SchedulingRules rules = ReadSchedulingRules(state.values, parts_.clock.WallMillis());
+  Planner::Limits limits;
   limits.merges = rules.merge_limit.value_or(limits.merges);
-  placement::Planner planner(drawn.picture, drawn.under_way, limits);
+  Planner planner(drawn.picture, drawn.under_way, limits);
   for (const std::uint32_t region : FindPausedRegions(rules, drawn.regions)) planner.Pause(region);
   std::vector<Order> orders = planner.Heal();
   const auto more = std::back_inserter(orders);
@@ -433,4 +430,4 @@ void Balancer::Plan(const placement::State& state) {
   }
 }
 
-}  // namespace rutile::node
+}  // namespace rutile::schedule

@@ -21,9 +21,9 @@
 #include "schedule/region/region_merger.h"
 #include "store/store.h"
 
-namespace rutile::node {
+namespace rutile::schedule {
 
-// Has replicas and leaders of regions move between nodes as placement::Planner decides, on the node
+// Has replicas and leaders of regions move between nodes as Planner decides, on the node
 // that leads placement: replicas of a node that stays silent are made anew elsewhere, and all nodes
 // get their share; a node that is to leave is emptied; and placement's own group follows the nodes.
 // What was begun is in placement's replicated state and in the members of regions, so the next
@@ -91,7 +91,7 @@ class Balancer {
   void Plan(const placement::State& state);
   // Which regions may merge, and which are to be scattered.
   void Mark(DrawnCluster* drawn) const;
-  void BeginMove(const placement::Order& order, const DrawnCluster& drawn);
+  void BeginMove(const Order& order, const DrawnCluster& drawn);
   // A merged region stays well below the size at which it is split.
   std::uint64_t MostMergedBytes() const { return parts_.region_bytes / 5 * 4; }
   // Who is to leave and has nothing left is let go.
@@ -121,4 +121,4 @@ class Balancer {
   bool changes_placement_ = false;  // Until it is known what came of it.
 };
 
-}  // namespace rutile::node
+}  // namespace rutile::schedule

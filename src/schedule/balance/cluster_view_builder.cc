@@ -9,10 +9,9 @@
 #include <string>
 #include <utility>
 
-namespace rutile::node {
+namespace rutile::schedule {
 namespace {
 
-using placement::Picture;
 using placement::Route;
 using placement::StoreState;
 
@@ -147,4 +146,4 @@ DrawnCluster DrawCluster(const placement::Placement& placement, Duration dead_af
   return drawn;
 }
 
-}  // namespace rutile::node
+}  // namespace rutile::schedule

@@ -9,7 +9,7 @@
 #include "placement/placement.h"
 #include "schedule/plan/planner.h"
 
-namespace rutile::node {
+namespace rutile::schedule {
 
 // A node that was not heard of for so long gets nothing, and is not asked for anything.
 inline constexpr Duration kSilence = Seconds(20);
@@ -17,8 +17,8 @@ inline constexpr Duration kSilence = Seconds(20);
 // The cluster as placement knows it here, in the form that the planner takes, and what its numbers
 // stand for.
 struct DrawnCluster {
-  placement::Picture picture = {};
-  std::vector<placement::Order> under_way = {};
+  Picture picture = {};
+  std::vector<Order> under_way = {};
   std::vector<placement::StoreStatus> stores = {};  // In the picture's order, as are shares.
   // What each store has.
   struct Share {
@@ -30,7 +30,7 @@ struct DrawnCluster {
   };
   std::vector<Share> shares = {};
   std::vector<placement::Route> regions = {};
-  std::map<StoreId, placement::Picture::StoreIndex> places = {};
+  std::map<StoreId, Picture::StoreIndex> places = {};
   bool has_all_keys = false;                    // The regions have them between them.
   std::map<RegionId, Duration> move_ages = {};  // The caller fills this from its MoveHistory.
 };
@@ -44,4 +44,4 @@ bool HasFailedDisk(const placement::StoreStatus& store, Duration dead_after);
 DrawnCluster DrawCluster(const placement::Placement& placement, Duration dead_after,
                          Duration at_least);
 
-}  // namespace rutile::node
+}  // namespace rutile::schedule

@@ -3,7 +3,7 @@
 #include "base/ids.h"
 #include "base/time.h"
 
-namespace rutile::node {
+namespace rutile::schedule {
 
 // Tracks how long this node has been placement's leader without interruption.
 //
@@ -39,4 +39,4 @@ class LeaderTenure {
   Instant last_seen_ = {};
 };
 
-}  // namespace rutile::node
+}  // namespace rutile::schedule

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace rutile::node {
+namespace rutile::schedule {
 namespace {
 
 TEST(LeaderTenure, RestartsWithANewTermAndAfterAPause) {
@@ -24,4 +24,4 @@ TEST(LeaderTenure, ALongPlanIsNotAPause) {
 }
 
 }  // namespace
-}  // namespace rutile::node
+}  // namespace rutile::schedule

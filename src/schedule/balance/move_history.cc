@@ -2,7 +2,7 @@
 
 #include <utility>
 
-namespace rutile::node {
+namespace rutile::schedule {
 
 bool MoveHistory::Record::Created(const store::Region& in, const store::Peer& learner) const {
   if (learner.store != move.to) return false;
@@ -63,4 +63,4 @@ std::optional<PeerId> MoveHistory::FindOrphan(const store::Region& region) const
   return std::nullopt;
 }
 
-}  // namespace rutile::node
+}  // namespace rutile::schedule

@@ -13,7 +13,7 @@
 #include "placement/state.h"
 #include "store/region/region.h"
 
-namespace rutile::node {
+namespace rutile::schedule {
 
 // Remembers the replica moves that are running or have ended recently. Every node keeps its own
 // history, so a new placement leader has it too.
@@ -54,4 +54,4 @@ class MoveHistory {
   std::deque<Record> ended_ GUARDED_BY(mutex_);  // The oldest is first.
 };
 
-}  // namespace rutile::node
+}  // namespace rutile::schedule

@@ -5,7 +5,7 @@
 #include <cstdint>
 #include <string>
 
-namespace rutile::node {
+namespace rutile::schedule {
 namespace {
 
 // Region 2 has the keys from "d" to "m", and a move gives it peer 1000 on store 4.
@@ -62,4 +62,4 @@ TEST_F(MoveHistoryTest, EndedMovesAreForgotten) {
 }
 
 }  // namespace
-}  // namespace rutile::node
+}  // namespace rutile::schedule

@@ -5,7 +5,7 @@
 
 #include "schedule/balance/cluster_view_builder.h"
 
-namespace rutile::node {
+namespace rutile::schedule {
 
 using store::DiskCondition;
 
@@ -56,4 +56,4 @@ std::optional<store::DiskFull> PeerDisks::CheckQuorumSpace(const store::Region& 
   return error;
 }
 
-}  // namespace rutile::node
+}  // namespace rutile::schedule

@@ -13,7 +13,7 @@
 #include "store/region/region.h"
 #include "store/region/region_error.h"
 
-namespace rutile::node {
+namespace rutile::schedule {
 
 // The other stores whose disks are not healthy, according to their heartbeats. Thread-safe.
 class PeerDisks {
@@ -43,4 +43,4 @@ class PeerDisks {
   std::map<StoreId, Disk> unhealthy_ GUARDED_BY(mutex_);
 };
 
-}  // namespace rutile::node
+}  // namespace rutile::schedule

@@ -2,7 +2,7 @@
 
 #include "codec/integers.h"
 
-namespace rutile::node {
+namespace rutile::schedule {
 namespace {
 
 constexpr std::uint8_t kOrderFormat = 1;
@@ -52,4 +52,4 @@ std::optional<RegionOrder> DecodeRegionOrder(std::string_view bytes) {
   return order;
 }
 
-}  // namespace rutile::node
+}  // namespace rutile::schedule

@@ -10,7 +10,7 @@
 #include "store/admin/member_change.h"
 #include "store/region/region.h"
 
-namespace rutile::node {
+namespace rutile::schedule {
 
 // What placement's leader has the leader of a region do, as a datagram between stores: it may be
 // lost, and come twice. Of the region as it was when the order was given, and of no other.
@@ -30,4 +30,4 @@ struct RegionOrder {
 std::string Encode(const RegionOrder& order);
 std::optional<RegionOrder> DecodeRegionOrder(std::string_view bytes);
 
-}  // namespace rutile::node
+}  // namespace rutile::schedule

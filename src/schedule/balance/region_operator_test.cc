@@ -2,17 +2,17 @@
 
 #include <gtest/gtest.h>
 
-namespace rutile::node {
+namespace rutile::schedule {
 namespace {
 
-using Kind = store::MemberStep::Kind;
+using StepKind = store::MemberStep::Kind;
 
 TEST(RegionOrder, ComesBackAsItWas) {
-  const RegionOrder order{
-      .region = RegionId(9),
-      .epoch = {.conf_version = 3, .version = 300},
-      .steps = {{Kind::kPromote, {.id = PeerId(1007)}}, {Kind::kRemove, {.id = PeerId(11)}}},
-      .leader = PeerId(12)};
+  const RegionOrder order{.region = RegionId(9),
+                          .epoch = {.conf_version = 3, .version = 300},
+                          .steps = {{StepKind::kPromote, {.id = PeerId(1007)}},
+                                    {StepKind::kRemove, {.id = PeerId(11)}}},
+                          .leader = PeerId(12)};
   const std::string whole = Encode(order);
   EXPECT_EQ(DecodeRegionOrder(whole), order);
   EXPECT_FALSE(DecodeRegionOrder(whole + "xx"));
@@ -39,4 +39,4 @@ TEST(RegionOrder, ATargetToMergeIntoFollowsTheRest) {
 }
 
 }  // namespace
-}  // namespace rutile::node
+}  // namespace rutile::schedule

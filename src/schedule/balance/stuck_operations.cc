@@ -5,12 +5,8 @@
 #include <cstddef>
 #include <utility>
 
-namespace rutile::node {
+namespace rutile::schedule {
 namespace {
-
-using placement::Order;
-using placement::Picture;
-using placement::Planner;
 
 // The obstacles of more nodes than this are not listed.
 constexpr std::size_t kMaxObstacles = 8;
@@ -224,4 +220,4 @@ std::optional<Problem> StuckOperations::StuckMoves() const {
                      "that it names"};
 }
 
-}  // namespace rutile::node
+}  // namespace rutile::schedule

@@ -7,18 +7,18 @@
 
 #include "base/diagnostics/problem.h"
 #include "base/time.h"
-#include "placement/cluster/cluster_view.h"
 #include "schedule/balance/cluster_view_builder.h"
+#include "schedule/plan/cluster_view.h"
 #include "schedule/plan/planner.h"
 
-namespace rutile::node {
+namespace rutile::schedule {
 
 // Explains why a move, a drain or a decommission makes no progress. Each Why method returns a
 // clause for the operator, or an empty string if the operation is progressing or waits for its
 // turn. Regions and stores are given by their positions in the DrawnCluster.
 class StuckOperations {
  public:
-  using StoreIndex = placement::Picture::StoreIndex;
+  using StoreIndex = Picture::StoreIndex;
 
   // A move with a known obstacle is stuck after this time.
   static constexpr Duration kBlockedMoveTime = Seconds(30);
@@ -29,7 +29,7 @@ class StuckOperations {
   explicit StuckOperations(const DrawnCluster& drawn)
       : drawn_(drawn), planner_(drawn.picture, drawn.under_way) {}
 
-  std::string WhyMoveIsStuck(const placement::Order& move) const;
+  std::string WhyMoveIsStuck(const Order& move) const;
   // The region has a replica on a store that is dead or being decommissioned.
   std::string WhyReplicaStays(std::uint32_t region) const;
   // The region's leader is on a store that is being drained.
@@ -55,7 +55,7 @@ class StuckOperations {
   std::optional<Problem> StuckNode(StoreIndex store) const;
 
   const DrawnCluster& drawn_;
-  const placement::Planner planner_;
+  const Planner planner_;
 };
 
-}  // namespace rutile::node
+}  // namespace rutile::schedule

@@ -5,17 +5,17 @@
 #include <cstddef>
 #include <string>
 
-namespace rutile::node {
+namespace rutile::schedule {
 namespace {
 
 // There are four nodes. Region 2 is on n1, n2 and n3, and n1 leads it.
 class StuckOperationsTest : public ::testing::Test {
  protected:
-  using NodeState = placement::Picture::Store::State;
+  using NodeState = Picture::Store::State;
 
   StuckOperationsTest() {
     placement::Route route{.region = {.id = RegionId(2)}};
-    for (placement::Picture::StoreIndex i = 0; i < 4; ++i) {
+    for (Picture::StoreIndex i = 0; i < 4; ++i) {
       const StoreId id(i + 1U);
       drawn_.stores.push_back({.info = {.id = id, .name = "n" + ToString(id)}});
       drawn_.picture.stores.push_back({.capacity_mib = 1000, .free_mib = 900});
@@ -64,7 +64,7 @@ TEST_F(StuckOperationsTest, ADrainNamesTheVotersThatCannotLead) {
 }
 
 TEST_F(StuckOperationsTest, AMoveIsStuckOnlyAfterItsTime) {
-  drawn_.under_way = {{.kind = placement::Order::Kind::kReplace, .from = 2, .to = 3}};
+  drawn_.under_way = {{.kind = Order::Kind::kReplace, .from = 2, .to = 3}};
   drawn_.regions[0].region.peers.push_back(
       {.id = PeerId(1000), .store = StoreId(4), .role = store::PeerRole::kLearner});
   drawn_.move_ages[RegionId(2)] = Seconds(60);
@@ -87,4 +87,4 @@ TEST_F(StuckOperationsTest, AnEmptyNodeWaitsForARegionWithoutAQuorum) {
 }
 
 }  // namespace
-}  // namespace rutile::node
+}  // namespace rutile::schedule

@@ -4,7 +4,7 @@
 #include <functional>
 #include <utility>
 
-namespace rutile::node {
+namespace rutile::schedule {
 namespace {
 
 using Sample = store::LoadSamples::Sample;
@@ -83,4 +83,4 @@ std::vector<HotRange> HotRanges::Look(store::LoadSamples::Taken taken, Duration 
   return ranges;
 }
 
-}  // namespace rutile::node
+}  // namespace rutile::schedule

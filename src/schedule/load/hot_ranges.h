@@ -9,7 +9,7 @@
 #include "base/time.h"
 #include "store/load_samples.h"
 
-namespace rutile::node {
+namespace rutile::schedule {
 
 // The load of one region over one period. Rates are for a second.
 struct HotRange {
@@ -49,4 +49,4 @@ class HotRanges {
   std::map<RegionId, Candidate> candidates_;
 };
 
-}  // namespace rutile::node
+}  // namespace rutile::schedule

@@ -5,7 +5,7 @@
 #include <functional>
 #include <string>
 
-namespace rutile::node {
+namespace rutile::schedule {
 namespace {
 
 class HotRangesTest : public ::testing::Test {
@@ -62,4 +62,4 @@ TEST_F(HotRangesTest, BurstsSplitNothing) {
 }
 
 }  // namespace
-}  // namespace rutile::node
+}  // namespace rutile::schedule

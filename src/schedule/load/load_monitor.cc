@@ -4,7 +4,7 @@
 #include <cstddef>
 #include <utility>
 
-namespace rutile::node {
+namespace rutile::schedule {
 namespace {
 
 constexpr std::size_t kRemembered = Seconds(3600) / LoadWatch::kEvery;
@@ -105,4 +105,4 @@ std::uint64_t P99Between(const Histogram::Snapshot& before, const Histogram::Sna
   return 0;
 }
 
-}  // namespace rutile::node
+}  // namespace rutile::schedule

@@ -15,7 +15,7 @@
 #include "schedule/region/region_splitter.h"
 #include "store/store.h"
 
-namespace rutile::node {
+namespace rutile::schedule {
 
 // Measures the load of this node and tells all of it, and remembers that of the cluster for an
 // hour. Start() and History() from any thread; all else runs on the executor.
@@ -63,4 +63,4 @@ class LoadWatch {
 std::uint64_t P99Between(const Histogram::Snapshot& before, const Histogram::Snapshot& after,
                          const Buckets& buckets);
 
-}  // namespace rutile::node
+}  // namespace rutile::schedule

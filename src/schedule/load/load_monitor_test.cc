@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace rutile::node {
+namespace rutile::schedule {
 namespace {
 
 TEST(LoadWatch, WhatWasObservedBeforeDoesNotCount) {
@@ -20,4 +20,4 @@ TEST(LoadWatch, WhatWasObservedBeforeDoesNotCount) {
 }
 
 }  // namespace
-}  // namespace rutile::node
+}  // namespace rutile::schedule

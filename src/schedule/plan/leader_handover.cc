@@ -3,7 +3,7 @@
 #include <cstddef>
 #include <utility>
 
-namespace rutile::node {
+namespace rutile::schedule {
 namespace {
 
 // All nodes are heard of once a second.
@@ -49,4 +49,4 @@ std::vector<Handover> LeaderHandover::Next(StoreId self, const std::vector<store
   return handovers;
 }
 
-}  // namespace rutile::node
+}  // namespace rutile::schedule

@@ -8,7 +8,7 @@
 #include "placement/placement.h"
 #include "store/read/read_delegate.h"
 
-namespace rutile::node {
+namespace rutile::schedule {
 
 struct Handover {
   RegionId region = {};
@@ -30,4 +30,4 @@ class LeaderHandover {
   std::map<RegionId, Instant> begun_;
 };
 
-}  // namespace rutile::node
+}  // namespace rutile::schedule

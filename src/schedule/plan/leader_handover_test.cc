@@ -7,7 +7,7 @@
 #include <cstdint>
 #include <memory>
 
-namespace rutile::node {
+namespace rutile::schedule {
 namespace {
 
 // Store 1 leads regions that have replicas on all stores.
@@ -82,4 +82,4 @@ TEST_F(LeaderHandoverTest, WhatIsUnderWayIsTriedAgainOnlyLater) {
 }
 
 }  // namespace
-}  // namespace rutile::node
+}  // namespace rutile::schedule

@@ -5,7 +5,7 @@
 #include <set>
 #include <utility>
 
-namespace rutile::node {
+namespace rutile::schedule {
 namespace {
 
 using State = GroupNode::State;
@@ -103,4 +103,4 @@ std::optional<GroupStep> NextGroupStep(const store::Region& group, PeerId leader
   return step;
 }
 
-}  // namespace rutile::node
+}  // namespace rutile::schedule

@@ -9,7 +9,7 @@
 #include "store/admin/member_change.h"
 #include "store/region/region.h"
 
-namespace rutile::node {
+namespace rutile::schedule {
 
 // A node as it matters for placement's own group.
 struct GroupNode {
@@ -41,4 +41,4 @@ struct GroupStep {
 std::optional<GroupStep> NextGroupStep(const store::Region& group, PeerId leader,
                                        const std::vector<GroupNode>& nodes);
 
-}  // namespace rutile::node
+}  // namespace rutile::schedule

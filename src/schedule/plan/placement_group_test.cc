@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <cstddef>
 
-namespace rutile::node {
+namespace rutile::schedule {
 namespace {
 
 using State = GroupNode::State;
@@ -150,4 +150,4 @@ TEST_F(PlacementGroup, ThoseThatAClusterBeganWithGoOnVoting) {
 }
 
 }  // namespace
-}  // namespace rutile::node
+}  // namespace rutile::schedule

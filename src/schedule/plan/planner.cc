@@ -11,7 +11,7 @@
 #include <tuple>
 #include <utility>
 
-namespace rutile::placement {
+namespace rutile::schedule {
 namespace {
 
 using Kind = Order::Kind;
@@ -476,4 +476,4 @@ double Planner::LeaderPotential() const {
   return Squares(away);
 }
 
-}  // namespace rutile::placement
+}  // namespace rutile::schedule

@@ -5,9 +5,9 @@
 #include <optional>
 #include <vector>
 
-#include "placement/cluster/cluster_view.h"
+#include "schedule/plan/cluster_view.h"
 
-namespace rutile::placement {
+namespace rutile::schedule {
 
 // Decides which replicas and leaders move. A function of the picture and of what is under way: it
 // has no clock and no memory, so whoever leads placement goes on where the last leader was.
@@ -133,4 +133,4 @@ class Planner {
   std::size_t without_quorum_ = 0;
 };
 
-}  // namespace rutile::placement
+}  // namespace rutile::schedule

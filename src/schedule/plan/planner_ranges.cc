@@ -6,7 +6,7 @@
 #include "base/random.h"
 #include "schedule/plan/planner.h"
 
-namespace rutile::placement {
+namespace rutile::schedule {
 namespace {
 
 // One of two has at most this part of what they may have together.
@@ -93,4 +93,4 @@ std::vector<Order> Planner::Scatter() {
   return orders;
 }
 
-}  // namespace rutile::placement
+}  // namespace rutile::schedule

@@ -6,7 +6,7 @@
 #include "schedule/plan/planner.h"
 #include "schedule/testing/planned_world.h"
 
-namespace rutile::placement {
+namespace rutile::schedule {
 namespace {
 
 using ::testing::ElementsAre;
@@ -102,4 +102,4 @@ TEST_F(PlannedMerges, PausedRegionsAreNotBalancedButStillRepairedAndDrained) {
 }
 
 }  // namespace
-}  // namespace rutile::placement
+}  // namespace rutile::schedule

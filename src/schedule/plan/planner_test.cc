@@ -10,7 +10,7 @@
 
 #include "schedule/testing/planned_world.h"
 
-namespace rutile::placement {
+namespace rutile::schedule {
 namespace {
 
 using ::testing::ElementsAre;
@@ -221,4 +221,4 @@ TEST(Planner, WhoLeavesGoesLast) {
 INSTANTIATE_TEST_SUITE_P(Seeds, PlannerTest, ::testing::Values(1, 2, 3));
 
 }  // namespace
-}  // namespace rutile::placement
+}  // namespace rutile::schedule

@@ -4,7 +4,7 @@
 
 #include "codec/integers.h"
 
-namespace rutile::node {
+namespace rutile::schedule {
 
 std::string Encode(const MergeMessage& message) {
   std::string out;
@@ -25,4 +25,4 @@ std::optional<MergeMessage> DecodeMergeMessage(std::string_view bytes) {
       .kind = kind, .source = std::move(source).value(), .target = std::move(target).value()};
 }
 
-}  // namespace rutile::node
+}  // namespace rutile::schedule

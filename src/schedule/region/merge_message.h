@@ -7,7 +7,7 @@
 
 #include "store/region/region.h"
 
-namespace rutile::node {
+namespace rutile::schedule {
 
 // What stores say to each other of a frozen region; docs/formats/peer-message.md.
 struct MergeMessage {
@@ -30,4 +30,4 @@ struct MergeMessage {
 std::string Encode(const MergeMessage& message);
 std::optional<MergeMessage> DecodeMergeMessage(std::string_view bytes);
 
-}  // namespace rutile::node
+}  // namespace rutile::schedule

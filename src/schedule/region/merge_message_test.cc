@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace rutile::node {
+namespace rutile::schedule {
 namespace {
 
 TEST(MergeMessage, ComesBackAsItWasOrNotAtAll) {
@@ -23,4 +23,4 @@ TEST(MergeMessage, IsOfAFrozenRegion) {
 }
 
 }  // namespace
-}  // namespace rutile::node
+}  // namespace rutile::schedule

@@ -9,7 +9,7 @@
 #include "kv/split_keys.h"
 #include "store/disk/disk_monitor.h"
 
-namespace rutile::node {
+namespace rutile::schedule {
 namespace {
 
 using MergeStep = store::MergeCommand::Kind;
@@ -214,4 +214,4 @@ void RegionMerger::Propose(RegionId region, const store::MergeCommand& command) 
                             });
 }
 
-}  // namespace rutile::node
+}  // namespace rutile::schedule

@@ -15,7 +15,7 @@
 #include "schedule/region/merge_message.h"
 #include "store/store.h"
 
-namespace rutile::node {
+namespace rutile::schedule {
 
 // Freezes regions that are led here, and sees each frozen region of this store to its end:
 // absorbed, or thawed (docs/design/merge.md). All that it must know is in descriptors, so whoever
@@ -82,4 +82,4 @@ class RegionMerger final : public store::Store::Watcher,
   bool is_flushing_ = false;
 };
 
-}  // namespace rutile::node
+}  // namespace rutile::schedule

@@ -10,7 +10,7 @@
 #include "kv/lock/lock_handover.h"
 #include "kv/split_keys.h"
 
-namespace rutile::node {
+namespace rutile::schedule {
 namespace {
 
 constexpr Duration kPatience = Seconds(10);
@@ -156,4 +156,4 @@ void RegionSplitter::Ask(const ErrandPtr& errand) {
   parts_.store.Split(errand->header, std::move(request));
 }
 
-}  // namespace rutile::node
+}  // namespace rutile::schedule

@@ -15,7 +15,7 @@
 #include "store/admin/split.h"
 #include "store/store.h"
 
-namespace rutile::node {
+namespace rutile::schedule {
 
 // Has regions split that are led from this store: on request, and by itself where one has grown too
 // large. Sees to what a region needs for it: that the locks of its transactions stand in its log,
@@ -86,4 +86,4 @@ class RegionSplitter {
   std::uint64_t looks_ = 0;
 };
 
-}  // namespace rutile::node
+}  // namespace rutile::schedule

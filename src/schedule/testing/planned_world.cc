@@ -6,7 +6,7 @@
 #include <set>
 #include <utility>
 
-namespace rutile::placement {
+namespace rutile::schedule {
 namespace {
 
 using Kind = Order::Kind;
@@ -185,4 +185,4 @@ double PlannedWorld::LeaderSpread() const {
   return most;
 }
 
-}  // namespace rutile::placement
+}  // namespace rutile::schedule

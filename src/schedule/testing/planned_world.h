@@ -8,7 +8,7 @@
 #include "base/random.h"
 #include "schedule/plan/planner.h"
 
-namespace rutile::placement {
+namespace rutile::schedule {
 
 // A cluster without nodes: what a planner orders takes the time that its bytes need, and sometimes
 // fails. After each step it is checked that no order makes things worse.
@@ -50,4 +50,4 @@ class PlannedWorld {
   std::vector<Running> running_;
 };
 
-}  // namespace rutile::placement
+}  // namespace rutile::schedule

@@ -13,7 +13,7 @@
 #include "placement/cluster/route_table.h"
 #include "placement/etcd/values.h"
 
-namespace rutile::placement {
+namespace rutile::schedule {
 
 // Keeps the regions in some key ranges from being merged or rebalanced until it expires. TiDB asks
 // for this while it ingests an index or a table.
@@ -54,10 +54,10 @@ std::optional<SchedulingRules> DecodeSchedulingRules(std::string_view bytes);
 
 // Returns the stored rules without the pauses that have expired. An etcd client can overwrite the
 // value, so one that does not decode counts as no rules.
-SchedulingRules ReadSchedulingRules(const Values& values, std::uint64_t now_ms);
+SchedulingRules ReadSchedulingRules(const placement::Values& values, std::uint64_t now_ms);
 
 // Returns the positions of the regions that overlap a pause. REQUIRES: `routes` is in key order.
 std::vector<std::uint32_t> FindPausedRegions(const SchedulingRules& rules,
-                                             std::span<const Route> routes);
+                                             std::span<const placement::Route> routes);
 
-}  // namespace rutile::placement
+}  // namespace rutile::schedule

@@ -6,10 +6,9 @@
 #include <span>
 #include <vector>
 
-namespace rutile::placement {
+#include "placement/cluster/move.h"
 
-// Loads are told in plain requests a second. So many keep a processor busy.
-inline constexpr std::uint32_t kRequestsAProcessor = 20'000;
+namespace rutile::schedule {
 
 // The cluster as Planner sees it. Stores go by their place in the list, and regions are small: a
 // million of them are looked through in some milliseconds.
@@ -42,7 +41,7 @@ struct Picture {
   };
 
   struct Region {
-    static constexpr std::size_t kMostReplicas = 7;
+    static constexpr std::size_t kMostReplicas = placement::kMaxReplicas;
 
     std::uint32_t size_mib = 0;
     std::uint16_t load = 0;    // Of its leader: milliseconds of a processor a second.
@@ -68,7 +67,7 @@ struct Picture {
 // What is to be done to a region. One replica goes in exchange for another, which has the data by
 // then: the region never has fewer.
 struct Order {
-  enum class Kind : std::uint8_t { kAdd, kReplace, kRemove, kLead, kMerge /* into the next */ };
+  using Kind = placement::OperatorKind;
   Kind kind = Kind::kAdd;
   std::uint32_t region = 0;                      // Its place in the picture.
   Picture::StoreIndex from = Picture::kNoStore;  // Whose replica goes, or does not lead any more.
@@ -77,4 +76,4 @@ struct Order {
   friend bool operator==(const Order&, const Order&) = default;
 };
 
-}  // namespace rutile::placement
+}  // namespace rutile::schedule

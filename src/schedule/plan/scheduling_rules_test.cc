@@ -1,4 +1,4 @@
-#include "placement/cluster/scheduling_rules.h"
+#include "schedule/plan/scheduling_rules.h"
 
 #include <gtest/gtest.h>
 
@@ -7,7 +7,7 @@
 
 #include "base/random.h"
 
-namespace rutile::placement {
+namespace rutile::schedule {
 namespace {
 
 SchedulingRules ExampleRules() {
@@ -30,7 +30,7 @@ TEST(SchedulingRules, HaveGoldenBytes) {
 }
 
 TEST(SchedulingRules, ExpiredPausesAndDamagedValuesAreIgnored) {
-  Values values;
+  placement::Values values;
   engine::WriteBatch changes;
   values.PutPlain(SchedulingRules::kKey, EncodeSchedulingRules(ExampleRules()), changes);
   EXPECT_EQ(ReadSchedulingRules(values, 99), ExampleRules());
@@ -41,7 +41,7 @@ TEST(SchedulingRules, ExpiredPausesAndDamagedValuesAreIgnored) {
 
 TEST(SchedulingRules, ExactlyTheRegionsThatOverlapAPauseArePaused) {
   const std::vector<std::string> boundaries = {"", "c", "e", "f", "h", ""};
-  std::vector<Route> routes(boundaries.size() - 1);
+  std::vector<placement::Route> routes(boundaries.size() - 1);
   for (std::size_t i = 0; i < routes.size(); ++i) {
     routes[i].region.start_key = boundaries[i];
     routes[i].region.end_key = boundaries[i + 1];
@@ -67,4 +67,4 @@ TEST(SchedulingRules, ExactlyTheRegionsThatOverlapAPauseArePaused) {
 }
 
 }  // namespace
-}  // namespace rutile::placement
+}  // namespace rutile::schedule

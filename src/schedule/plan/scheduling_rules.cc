@@ -1,11 +1,11 @@
-#include "placement/cluster/scheduling_rules.h"
+#include "schedule/plan/scheduling_rules.h"
 
 #include <algorithm>
 #include <utility>
 
 #include "codec/integers.h"
 
-namespace rutile::placement {
+namespace rutile::schedule {
 namespace {
 
 constexpr std::uint8_t kSchedulingRulesFormat = 1;
@@ -68,8 +68,8 @@ std::optional<SchedulingRules> DecodeSchedulingRules(std::string_view bytes) {
   return rules;
 }
 
-SchedulingRules ReadSchedulingRules(const Values& values, std::uint64_t now_ms) {
-  const ValuePtr stored = values.Find(SchedulingRules::kKey);
+SchedulingRules ReadSchedulingRules(const placement::Values& values, std::uint64_t now_ms) {
+  const placement::ValuePtr stored = values.Find(SchedulingRules::kKey);
   if (stored == nullptr) return {};
   SchedulingRules rules = DecodeSchedulingRules(stored->value).value_or(SchedulingRules());
   std::erase_if(rules.pauses,
@@ -78,7 +78,7 @@ SchedulingRules ReadSchedulingRules(const Values& values, std::uint64_t now_ms) 
 }
 
 std::vector<std::uint32_t> FindPausedRegions(const SchedulingRules& rules,
-                                             std::span<const Route> routes) {
+                                             std::span<const placement::Route> routes) {
   std::vector<KeyRange> ranges;
   for (const auto& [id, pause] : rules.pauses) {
     ranges.insert(ranges.end(), pause.ranges.begin(), pause.ranges.end());
@@ -97,4 +97,4 @@ std::vector<std::uint32_t> FindPausedRegions(const SchedulingRules& rules,
   return paused;
 }
 
-}  // namespace rutile::placement
+}  // namespace rutile::schedule
