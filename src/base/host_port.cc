@@ -55,9 +55,8 @@ Result<HostPort> ParseHostPort(std::string_view address) {
   if (has_brackets && end == std::string_view::npos) return refuse("a bracket is not closed");
   const std::string_view host = has_brackets ? address.substr(1, end - 1) : address.substr(0, end);
   if (!has_brackets && std::ranges::count(address, ':') > 1) {
-    const std::size_t last = address.rfind(':');
-    return refuse("an IPv6 address has brackets, as in [" + std::string(address.substr(0, last)) +
-                  "]" + std::string(address.substr(last)));
+    return refuse("an IPv6 address has brackets, as in " +
+                  JoinHostPort(host, address.substr(end + 1)));
   }
   std::string_view port = end == std::string_view::npos ? "" : address.substr(end);
   if (has_brackets) port.remove_prefix(1);
@@ -72,6 +71,21 @@ Result<HostPort> ParseHostPort(std::string_view address) {
     return refuse("the port is not one of 1 to 65535");
   }
   return HostPort{.host = std::string(host), .port = number};
+}
+
+HostPortView SplitHostPort(std::string_view address) {
+  const std::size_t colon = address.rfind(':');
+  if (colon == std::string_view::npos) return {.host = address};
+  return {.host = address.substr(0, colon), .port = address.substr(colon + 1)};
+}
+
+std::string JoinHostPort(std::string_view host, std::string_view port) {
+  const bool is_ipv6 = host.find(':') != std::string_view::npos;
+  return (is_ipv6 ? "[" + std::string(host) + "]" : std::string(host)) + ":" + std::string(port);
+}
+
+std::string JoinHostPort(std::string_view host, std::uint16_t port) {
+  return JoinHostPort(host, std::to_string(port));
 }
 
 }  // namespace rutile

@@ -53,5 +53,23 @@ TEST(HostPort, WhyOthersCannotReadIt) {
   }
 }
 
+TEST(HostPort, SplitKeepsBothHalvesAsWritten) {
+  const auto split = [](std::string_view address) {
+    const auto [host, port] = SplitHostPort(address);
+    return std::string(host) + "|" + std::string(port);
+  };
+  EXPECT_EQ(split("example:020160"), "example|020160");
+  EXPECT_EQ(split("[::1]:80"), "[::1]|80");
+  EXPECT_EQ(split("fd00::11:80"), "fd00::11|80");
+  EXPECT_EQ(split("no port"), "no port|");
+  EXPECT_EQ(split(":"), "|");
+}
+
+TEST(HostPort, JoinPutsBracketsAroundIpv6Only) {
+  EXPECT_EQ(JoinHostPort("example", 80), "example:80");
+  EXPECT_EQ(JoinHostPort("10.0.0.1", "80"), "10.0.0.1:80");
+  EXPECT_EQ(JoinHostPort("fe80::1%eth0", 80), "[fe80::1%eth0]:80");
+}
+
 }  // namespace
 }  // namespace rutile

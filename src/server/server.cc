@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "base/exceptions.h"
+#include "base/host_port.h"
 #include "base/mutex.h"
 #include "base/random.h"
 #include "client/gc/gc_coordinator.h"
@@ -114,8 +115,8 @@ node::Node::Options NodeOptionsOf(const ServerOptions& options) {
 // taken.
 std::string ReachableAddress(const std::string& listen, std::uint16_t port,
                              const std::string& node) {
-  std::string host = listen.substr(0, listen.rfind(':'));
-  if (host == "0.0.0.0" || host == "[::]") host = node.substr(0, node.rfind(':'));
+  std::string host(SplitHostPort(listen).host);
+  if (host == "0.0.0.0" || host == "[::]") host = SplitHostPort(node).host;
   return host + ":" + std::to_string(port);
 }
 

@@ -2,6 +2,8 @@
 
 #include <set>
 
+#include "base/host_port.h"
+
 namespace rutile::node {
 namespace {
 
@@ -17,9 +19,10 @@ void ClusterConflicts::NoteMember(ClusterId other, const placement::Member& memb
 
 void ClusterConflicts::NoteSender(ClusterId other, const std::string& sender) {
   if (other.IsZero()) return;
+  const std::string host(SplitHostPort(sender).host);
   Note({other, StoreId()}, "cluster conflict: a node of another cluster (" + ToString(other) +
-                               ") on " + sender.substr(0, sender.rfind(':')) + " takes node " +
-                               name_ + " of cluster " + ToString(cluster_) + " for its member");
+                               ") on " + host + " takes node " + name_ + " of cluster " +
+                               ToString(cluster_) + " for its member");
 }
 
 void ClusterConflicts::Note(const Key& key, const std::string& what) {

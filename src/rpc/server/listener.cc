@@ -12,6 +12,7 @@
 #include <future>
 #include <utility>
 
+#include "base/host_port.h"
 #include "transport/h2/listen_address.h"
 
 namespace rutile::rpc {
@@ -33,7 +34,7 @@ std::string Describe(const sockaddr_storage& address, socklen_t size) {
   }
   host.resize(host.find('\0'));
   port.resize(port.find('\0'));
-  return (host.find(':') == std::string::npos ? host : "[" + host + "]") + ":" + port;
+  return JoinHostPort(host, port);
 }
 
 std::uint16_t PortOf(int fd) {

@@ -4,6 +4,7 @@
 #include <string>
 #include <utility>
 
+#include "base/host_port.h"
 #include "env/posix/posix_files.h"
 #include "node/bootstrap/cluster_spec.h"
 #include "node/bootstrap/known_nodes.h"
@@ -74,13 +75,13 @@ std::optional<Problem> FindLoopbackListener(const ServerOptions& options,
     why = "the node at " + *remote + " cannot reach it";
   }
   const bool is_name = !transport::IsLoopback(options.listen);
-  const std::string port = options.listen.substr(options.listen.rfind(':'));
+  const std::string port(SplitHostPort(options.listen).port);
   return Problem{.kind = "loopback_address",
                  .severity = Problem::Severity::kWarning,
                  .what = (options.name.empty() ? "this node" : "node " + options.name) +
                          " listens only on loopback (" + options.listen +
                          (is_name ? " resolves to " + listen.value().ip : "") + "), so " + why,
-                 .action = "set --listen to this machine's network address or to 0.0.0.0" + port +
+                 .action = "set --listen to this machine's network address or to 0.0.0.0:" + port +
                            (is_name ? ", or correct the name in /etc/hosts" : "")};
 }
 

@@ -14,11 +14,6 @@ namespace {
 constexpr const char* kOwnAddressFile = "ADDRESS";
 constexpr std::uint16_t kDefaultPort = 20160;
 
-std::string FormatAddress(const std::string& host, std::uint16_t port) {
-  const bool is_ipv6 = host.find(':') != std::string::npos;
-  return (is_ipv6 ? "[" + host + "]" : host) + ":" + std::to_string(port);
-}
-
 bool IsWildcardHost(const std::string& host) {
   return host == "0.0.0.0" || host == "::" || host == "*" || host == "0";
 }
@@ -31,7 +26,7 @@ bool IsIpAddress(const std::string& host) {
 bool IsLocalIpAddress(const HostPort& address) {
   if (!IsIpAddress(address.host)) return false;
   const Result<transport::ResolvedHost> host =
-      transport::ResolveHost(FormatAddress(address.host, address.port));
+      transport::ResolveHost(JoinHostPort(address.host, address.port));
   return host.ok() && host.value().is_local;
 }
 
@@ -54,7 +49,7 @@ Status CompleteJoinAddresses(ServerOptions* options) {
     if (listen.host.empty() || IsWildcardHost(listen.host)) {
       RUTILE_ASSIGN_OR_RETURN(listen.host, transport::LocalHostTowards(options->join));
     }
-    options->advertise = FormatAddress(listen.host, listen.port);
+    options->advertise = JoinHostPort(listen.host, listen.port);
   }
   if (options->listen.empty()) options->listen = options->advertise;
   return {};
@@ -79,7 +74,7 @@ void FollowListenAddress(FileSystem& files, ServerOptions* options) {
   } else if (!IsIpAddress(before.host) && IsIpAddress(now.host)) {
     now.host = before.host;  // Certificates and clients may rely on the name.
   }
-  const std::string address = FormatAddress(now.host, now.port);
+  const std::string address = JoinHostPort(now.host, now.port);
   // A move to loopback is far more often a mistake, and would cut the node off.
   if (transport::IsLoopback(address) && !transport::IsLoopback(saved.value())) return;
   options->advertise = address;

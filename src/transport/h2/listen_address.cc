@@ -20,9 +20,9 @@ namespace {
 
 // "[::1]:80" -> "::1", "80".
 void Split(const std::string& address, std::string* host, std::string* port) {
-  const std::size_t colon = address.rfind(':');
-  *host = address.substr(0, colon);
-  *port = colon == std::string::npos ? "" : address.substr(colon + 1);
+  const HostPortView written = SplitHostPort(address);
+  *host = written.host;
+  *port = written.port;
   if (host->size() > 2 && host->front() == '[' && host->back() == ']') {
     *host = host->substr(1, host->size() - 2);
   }
@@ -100,7 +100,7 @@ Result<HostAndPort> SplitAddress(const std::string& address) {
   in6_addr bare = {};
   const bool is_bare_ipv6 =
       !address.starts_with('[') && ::inet_pton(AF_INET6, host.c_str(), &bare) == 1;
-  const Result<HostPort> parts = ParseHostPort(is_bare_ipv6 ? "[" + host + "]:" + port : address);
+  const Result<HostPort> parts = ParseHostPort(is_bare_ipv6 ? JoinHostPort(host, port) : address);
   if (!parts.ok()) return parts.status();
   return HostAndPort{.host = std::move(host), .port = std::to_string(parts.value().port)};
 }
@@ -184,8 +184,8 @@ Status ExplainBindFailure(const std::string& address) {
 }
 
 bool IsLoopback(const std::string& address) {
-  const std::string host = address.substr(0, address.rfind(':'));
-  const bool is_number = host.find_first_not_of("0123456789.") == std::string::npos;
+  const std::string_view host = SplitHostPort(address).host;
+  const bool is_number = host.find_first_not_of("0123456789.") == std::string_view::npos;
   return host == "localhost" || host == "[::1]" || (is_number && host.starts_with("127."));
 }
 
