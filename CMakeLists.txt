@@ -36,6 +36,7 @@ find_package(fmt REQUIRED)
 
 include(cmake/rutile_library.cmake)
 include(cmake/allocator.cmake)
+include(cmake/embed.cmake)
 include(cmake/proto.cmake)
 
 # The order of these lines is the order of dependency: a room may use only rooms above it. The

@@ -1,5 +1,4 @@
 find_package(nlohmann_json REQUIRED)
-include(${PROJECT_SOURCE_DIR}/cmake/embed.cmake)
 set(RUTILE_TEST_LABEL world)
 
 # Who looks on at consensus cores, and knows nothing of the rest.

@@ -64,8 +64,19 @@ rutile_library(rpc_services
     services/unsupported_calls.cc
   DEPS base codec env mvcc txn cop store kv placement proto transport)
 
+rutile_embed(page_files rutile::rpc
+  kFrameHtml=status/page/frame.html
+  kCommonCss=status/page/common.css
+  kCommonJs=status/page/common.js
+  kClusterHtml=status/page/cluster.html
+  kClusterCss=status/page/cluster.css
+  kClusterJs=status/page/cluster.js
+  kNodeHtml=status/page/node.html
+  kNodeCss=status/page/node.css
+  kNodeJs=status/page/node.js)
 rutile_library(rpc
   SOURCES
+    ${page_files}
     admin/access_calls.cc
     admin/backup_calls.cc
     admin/membership_calls.cc
@@ -94,12 +105,10 @@ rutile_library(rpc
     server/server_connection.cc
     server/waiting_server.cc
     status/backup_metrics.cc
-    status/cluster_page.cc
     status/gc_report.cc
     status/http_status.cc
     status/node_metrics.cc
-    status/page_frame.cc
-    status/status_page.cc
+    status/pages.cc
   DEPS base codec env crypto pairs raft wal engine store kv placement schedule client access node proto rpc_http transport transport_h2
        rpc_services
   LIBS Nghttp2::nghttp2 nlohmann_json::nlohmann_json)

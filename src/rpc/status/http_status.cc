@@ -8,9 +8,8 @@
 #include "rpc/http/server.h"
 #include "rpc/pd_api/pd_routes.h"
 #include "rpc/server/listener.h"
-#include "rpc/status/cluster_page.h"
 #include "rpc/status/node_metrics.h"
-#include "rpc/status/status_page.h"
+#include "rpc/status/pages.h"
 #include "transport/h2/listen_address.h"
 
 namespace rutile::rpc {
@@ -73,7 +72,7 @@ void AddStatusRoutes(HttpRouter& router, node::Node& node, std::function<bool()>
     return reason.empty() ? PlainText(200, "ok\n") : PlainText(503, "not ready: " + reason + "\n");
   });
   get("/", RouteCost::kCompute, page(ClusterPage()));
-  get("/node", RouteCost::kCompute, page(StatusPage()));
+  get("/node", RouteCost::kCompute, page(NodePage()));
   get("/status", RouteCost::kBlocking, [&node](const HttpRequest& request) {
     return AnswerStatus(node, request.Param("brief").has_value());
   });

@@ -14,9 +14,8 @@
 #include "proto/rutile/node.pb.h"
 #include "rpc/admin/node_service.h"
 #include "rpc/http/testing.h"
-#include "rpc/status/cluster_page.h"
 #include "rpc/status/node_metrics.h"
-#include "rpc/status/status_page.h"
+#include "rpc/status/pages.h"
 #include "rpc/testing/node_testing.h"
 
 namespace rutile::rpc {
@@ -70,7 +69,7 @@ TEST_F(HttpStatusTest, StatusIsTheNodesJson) {
 TEST_F(HttpStatusTest, ThePagesNeedNothingFromElsewhere) {
   const auto server = Start();
   EXPECT_EQ(Get(*server, "/").body, ClusterPage());
-  EXPECT_EQ(Get(*server, "/node").body, StatusPage());
+  EXPECT_EQ(Get(*server, "/node").body, NodePage());
   for (const char* path : {"/", "/node"}) {
     const Answer answer = Get(*server, path);
     EXPECT_EQ(answer.status, 200);

@@ -1,36 +1,4 @@
-#include "rpc/status/status_page.h"
-
-#include "rpc/status/page_frame.h"
-
-namespace rutile::rpc {
-namespace {
-
-constexpr char kNodeStyle[] =
-    R"html(.log { position: relative; width: 150px; height: 8px; border-radius: 4px;
-  background: var(--line); overflow: hidden; }
-.log i { position: absolute; inset: 0 auto 0 0; }
-#find { margin-left: 12px; padding: 2px 8px; font: inherit; color: inherit; text-transform: none;
-  letter-spacing: 0; background: var(--card); border: 1px solid var(--line); border-radius: 6px; }
-#error { display: none; margin-top: 14px; padding: 8px 12px; border-radius: 8px;
-  border: 1px solid var(--bad); color: var(--bad); }
-details { margin-top: 28px; } summary { cursor: pointer; color: var(--dim); }
-)html";
-
-constexpr char kNodeBody[] =
-    R"html(<header><h1 id="name">Rutile</h1><span id="verdict"></span>
-<span id="facts" class="dim"></span></header>
-<div id="error"></div><div id="problems"></div><div id="warnings"></div>
-<h2>Members</h2><div class="card"><table id="members"></table></div>
-<h2>Replicas on this node <input id="find" placeholder="region or key" aria-label="Find"></h2>
-<div class="card"><table id="replicas"></table></div><p id="more" class="dim"></p>
-<h2>Followers of the regions it leads</h2><div class="card"><table id="peers"></table></div>
-<details><summary>Key-value engine</summary><div class="card"><table id="engine"></table></div>
-</details>
-<p class="dim">As this node sees it; renewed every two seconds. <a href="/">The cluster</a> &middot;
-<a href="/status">JSON</a> &middot; <a href="/metrics">metrics</a></p>
-)html";
-
-constexpr char kNodeScript[] = R"html(const span = (seconds) => {
+const span = (seconds) => {
   const s = Math.floor(seconds), d = Math.floor(s / 86400), h = Math.floor(s / 3600) % 24;
   const m = Math.floor(s / 60) % 60;
   return d ? `${d} d ${h} h` : h ? `${h} h ${m} min` : m ? `${m} min ${s % 60} s` : `${s} s`;
@@ -118,14 +86,3 @@ const show = (text) => {
 let latest = "";
 $("find").oninput = () => latest && show(latest);
 follow("/status?brief", (text) => show(latest = text));
-)html";
-
-}  // namespace
-
-const std::string& StatusPage() {
-  static const auto* const page =
-      new std::string(FramePage({.style = kNodeStyle, .body = kNodeBody, .script = kNodeScript}));
-  return *page;
-}
-
-}  // namespace rutile::rpc

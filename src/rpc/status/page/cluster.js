@@ -1,37 +1,4 @@
-#include "rpc/status/cluster_page.h"
-
-#include "rpc/status/page_frame.h"
-
-namespace rutile::rpc {
-namespace {
-
-constexpr char kClusterStyle[] = R"html(a { color: inherit; }
-td.why { white-space: normal; }
-.disk { position: relative; width: 90px; height: 8px; border-radius: 4px; background: var(--line);
-  overflow: hidden; }
-.disk i { position: absolute; inset: 0 auto 0 0; background: var(--bar); }
-.curves { display: grid; grid-template-columns: repeat(auto-fit, minmax(320px, 1fr)); gap: 14px; }
-figure { margin: 0; padding: 10px 14px; }
-figcaption { display: flex; justify-content: space-between; }
-svg { display: block; width: 100%; height: 90px; margin-top: 6px; }
-#error { display: none; }
-)html";
-
-constexpr char kClusterBody[] =
-    R"html(<header><h1>Cluster</h1><span id="verdict"></span>
-<span id="facts" class="dim"></span></header>
-<div id="error" class="problem"></div>
-<div id="problems"></div><div id="warnings"></div>
-<h2>Last hour</h2>
-<div class="curves"><figure class="card" id="requests"></figure>
-<figure class="card" id="latency"></figure><figure class="card" id="reads"></figure></div>
-<h2>Nodes</h2><div class="card"><table id="nodes"></table></div>
-<h2>On the way</h2><div class="card"><table id="moves"></table></div>
-<p class="dim">Renewed every two seconds. <a href="/node">This node alone</a> &middot;
-<a href="/cluster">JSON</a> &middot; <a href="/metrics">metrics</a></p>
-)html";
-
-constexpr char kClusterScript[] = R"html(const draw = (tag, attributes, children = []) => {
+const draw = (tag, attributes, children = []) => {
   const node = document.createElementNS("http://www.w3.org/2000/svg", tag);
   for (const [name, value] of Object.entries(attributes)) node.setAttribute(name, value);
   node.append(...children);
@@ -117,14 +84,3 @@ const show = (text) => {
        [...c.nodes.flatMap(stuckRows), ...c.moves.map(moveRow)], "nothing is moved");
 };
 follow("/cluster", show);
-)html";
-
-}  // namespace
-
-const std::string& ClusterPage() {
-  static const auto* const page = new std::string(
-      FramePage({.style = kClusterStyle, .body = kClusterBody, .script = kClusterScript}));
-  return *page;
-}
-
-}  // namespace rutile::rpc

@@ -1,0 +1,46 @@
+"use strict";
+const $ = (id) => document.getElementById(id);
+const make = (tag, props = {}, children = []) => {
+  const node = Object.assign(document.createElement(tag), props);
+  node.append(...children);
+  return node;
+};
+const cell = (content, className = "") => make("td", { className }, [content]);
+const count = (n) => Number(n).toLocaleString("en-US");
+const number = (n) => cell(count(n), "n");
+const tag = (text, kind) => make("span", { className: "tag " + kind, textContent: text });
+const fill = (id, heads, rows, none) => {
+  const head = make("tr", {}, heads.map(
+      (h) => make("th", { textContent: h.replace("#", ""), className: h[0] === "#" ? "n" : "" })));
+  if (rows.length === 0) rows = [make("tr", {}, [make("td", {
+    textContent: none, className: "dim", colSpan: heads.length })])];
+  $(id).replaceChildren(head, ...rows);
+};
+// Shows the verdict in the element "verdict", and the reasons in "problems" and "warnings".
+const showHealth = (health) => {
+  const box = (className) => (p) => make("div", { className },
+      [make("b", { textContent: p.what }), p.do ? ": " + p.do : ""]);
+  $("verdict").replaceChildren(
+      health.healthy ? tag("cluster healthy", "good") : tag("cluster not healthy", "bad"), " ",
+      health.ready ? "" : tag("this node is not ready: " + health.not_ready_reason, "wait"));
+  $("problems").replaceChildren(...health.problems.map(box("problem")));
+  $("warnings").replaceChildren(...health.warnings.map(box("problem warning")));
+};
+// Shows what the node answers there, again and again.
+const follow = (path, show) => {
+  const renew = async () => {
+    let problem = "";
+    try {
+      const answer = await fetch(path, { signal: AbortSignal.timeout(5000) });
+      const text = await answer.text();
+      if (answer.ok) show(text); else problem = text;
+    } catch (error) {
+      problem = "The node does not answer. What is below is old.";
+    }
+    if (problem) $("verdict").replaceChildren(tag("health unknown", "wait"));
+    $("error").textContent = problem;
+    $("error").style.display = problem ? "block" : "none";
+    setTimeout(renew, document.hidden ? 10000 : 2000);
+  };
+  renew();
+};
