@@ -12,21 +12,22 @@ import class_size
 
 # Room -> the rooms that it may include. Adding an arrow is an architectural decision: do it in its
 # own commit, and say why. The DEPS in src/*/CMakeLists.txt must stay within these.
-BELOW_NODE = {'base', 'codec', 'env', 'crypto', 'pairs', 'raft', 'wal', 'engine', 'mvcc', 'txn', 'store', 'kv', 'placement',
-              'schedule'}
+BELOW_NODE = {'base', 'codec', 'codec_crc32c', 'env', 'crypto', 'pairs', 'raft', 'wal', 'engine', 'mvcc', 'txn',
+              'store', 'kv', 'placement', 'schedule'}
 LAYERS = {
     'base': set(),
     'codec': {'base'},
+    'codec_crc32c': set(),
     'env': {'base'},
-    'crypto': {'base', 'codec', 'env'},
+    'crypto': {'base', 'codec', 'codec_crc32c', 'env'},
     'pairs': {'base', 'codec'},
     'raft': {'base'},
-    'wal': {'base', 'codec', 'env'},
+    'wal': {'base', 'codec', 'codec_crc32c', 'env'},
     'engine': {'base', 'codec', 'env', 'crypto'},
     'mvcc': {'base', 'codec', 'engine'},
     'txn': {'base', 'codec', 'engine', 'mvcc'},
     'cop': {'base', 'codec', 'env', 'crypto', 'engine', 'mvcc', 'proto'},
-    'store': {'base', 'codec', 'env', 'raft', 'wal', 'engine'},
+    'store': {'base', 'codec', 'codec_crc32c', 'env', 'raft', 'wal', 'engine'},
     'kv': {'base', 'codec', 'env', 'pairs', 'engine', 'mvcc', 'txn', 'store'},
     'placement': {'base', 'codec', 'env', 'raft', 'engine', 'store'},
     'schedule': {'base', 'codec', 'env', 'engine', 'store', 'kv', 'placement'},
@@ -71,7 +72,8 @@ MACHINE = re.compile(r'thread|future|condition_variable|semaphore|latch|barrier|
 MACHINE_ALLOWED = REAL + ('src/base/mutex.h', 'src/testing/', 'fuzz/')
 # Rooms of their own inside another, by how their paths begin.
 INNER_ROOMS = {'src/client/client.': 'client_grpc', 'src/rpc/services/': 'rpc_services',
-               'src/rpc/http/': 'rpc_http', 'src/transport/h2/': 'transport_h2'}
+               'src/rpc/http/': 'rpc_http', 'src/transport/h2/': 'transport_h2',
+               'src/codec/crc32c.': 'codec_crc32c'}
 
 
 class Rule(NamedTuple):

@@ -1,13 +1,20 @@
 rutile_library(codec
   SOURCES
     api_version.cc
-    crc32c.cc
     crc64.cc
     integers.cc
     keys.cc
     memcomparable.cc
   DEPS base)
 rutile_install(codec IN client CLIENT api_version.h)
+
+# The client does not use CRC-32C, so neither the installed nor the fetched package needs ISA-L.
+if(PROJECT_IS_TOP_LEVEL)
+  find_library(ISAL isal REQUIRED)
+  rutile_library(codec_crc32c
+    SOURCES crc32c.cc
+    LIBS ${ISAL})
+endif()
 
 rutile_test(codec
   SOURCES
@@ -16,4 +23,4 @@ rutile_test(codec
     integers_test.cc
     keys_test.cc
     memcomparable_test.cc
-  DEPS base codec)
+  DEPS base codec codec_crc32c)

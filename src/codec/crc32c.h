@@ -5,11 +5,10 @@
 
 namespace rutile::codec {
 
-// CRC-32C (Castagnoli), by the processor's instruction where there is one. Crc32c("123456789") is
-// 0xE3069283 (RFC 3720, B.4). `crc` continues an earlier call.
+// Returns the CRC-32C (Castagnoli) of `bytes`. Crc32c("123456789") is 0xE3069283. To checksum data
+// in pieces, pass the result for the earlier pieces as `crc`. Thread-safe.
+//
+// This function is in a library of its own, codec_crc32c, so that clients do not need ISA-L.
 std::uint32_t Crc32c(std::string_view bytes, std::uint32_t crc = 0);
-
-// The same by table, on any processor. For comparing the two.
-std::uint32_t Crc32cPortable(std::string_view bytes, std::uint32_t crc = 0);
 
 }  // namespace rutile::codec

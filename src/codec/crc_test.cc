@@ -25,11 +25,21 @@ TEST(Crc32c, KnownVectors) {
   EXPECT_EQ(Crc32c(std::string(rising.rbegin(), rising.rend())), 0x113FDB5Cu);
 }
 
-TEST(Crc32c, TableAndInstructionAgree) {
+// The library takes different paths depending on length and alignment.
+TEST(Crc32c, MatchesTheDefinitionAtEveryLengthAndAlignment) {
+  constexpr std::uint32_t kReflectedPolynomial = 0x82F63B78u;
   SeededRandom random(1);
-  for (std::size_t size = 0; size < 300; ++size) {
-    const std::string bytes = RandomBytes(random, size);
-    ASSERT_EQ(Crc32c(bytes), Crc32cPortable(bytes)) << size;
+  const std::string buffer = RandomBytes(random, 5000);
+  for (std::size_t offset = 0; offset < 8; ++offset) {
+    const std::string_view bytes = std::string_view(buffer).substr(offset);
+    std::uint32_t state = ~0u;
+    for (std::size_t size = 0; size < bytes.size(); ++size) {
+      ASSERT_EQ(Crc32c(bytes.substr(0, size)), ~state) << offset << " " << size;
+      state ^= static_cast<std::uint8_t>(bytes[size]);
+      for (int bit = 0; bit < 8; ++bit) {
+        state = (state >> 1) ^ ((state & 1) != 0 ? kReflectedPolynomial : 0);
+      }
+    }
   }
 }
 

@@ -26,6 +26,6 @@ rutile_library(server
     secrets.cc
     server.cc
     server_threads.cc
-  DEPS base codec env crypto wal engine txn cop store kv placement schedule transport_h2 client client_grpc node rpc
-       recovery proto
+  DEPS base codec codec_crc32c env crypto wal engine txn cop store kv placement schedule transport_h2 client
+       client_grpc node rpc recovery proto
   LIBS nlohmann_json::nlohmann_json ${PROFILER})

@@ -55,7 +55,7 @@ rutile_library(store
     store_recovery.cc
     store_split.cc
     store_uninitialized_peers.cc
-  DEPS base codec env raft wal engine)
+  DEPS base codec codec_crc32c env raft wal engine)
 
 # With the keys' state machine, since regions need one.
 rutile_test(store
