@@ -106,6 +106,9 @@ class SmallVectorMemory<T, 0> {
 //
 // Unlike with std::vector, moving one moves the values that it keeps in itself, so references to
 // them and iterators do not outlive a move. Bounds are checked in every build. Not thread-safe.
+//
+// absl::InlinedVector cannot replace it: this header is installed with the Raft library, whose
+// users must not need Abseil, and InlinedVector has no one-pointer form without inline values.
 template <class T, std::size_t Inline>
 class SmallVector {
  public:

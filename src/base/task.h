@@ -10,6 +10,9 @@ namespace rutile {
 
 // A callable that may own what cannot be copied: std::function that is move-only. Called at most
 // as often as the wrapped callable allows.
+//
+// absl::AnyInvocable cannot replace it: this type is part of the installed client's API, whose
+// users must not need Abseil. std::move_only_function requires C++23.
 template <class Signature>
 class UniqueFunction;
 
