@@ -43,8 +43,7 @@ rutile_library(engine
 # Engines in directories of their own, for the tests of this room and of those above it.
 rutile_library(engine_testing
   SOURCES testing/engines.cc testing/model.cc
-  DEPS base crypto engine env
-  LIBS fmt::fmt)
+  DEPS base crypto engine env)
 
 rutile_test(engine
   SOURCES

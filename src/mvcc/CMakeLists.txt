@@ -24,5 +24,4 @@ rutile_test(mvcc
     ranges_reader_test.cc
     records_test.cc
     value_cursor_test.cc
-  DEPS mvcc engine_testing testing
-  LIBS fmt::fmt)
+  DEPS mvcc engine_testing testing)

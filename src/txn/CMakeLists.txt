@@ -30,5 +30,4 @@ rutile_test(txn
     latches_test.cc
     memory_locks_test.cc
     status_cache_test.cc
-  DEPS txn engine_testing testing
-  LIBS fmt::fmt)
+  DEPS txn engine_testing testing)
