@@ -5,15 +5,12 @@
 namespace rutile::wal {
 namespace {
 
+using testing::Compact;
 using ::testing::HasSubstr;
 using testing::Id;
 using testing::LogTwin;
 using testing::Rig;
 using testing::WriteOf;
-
-RegionWrite Compact(std::uint64_t region, LogId to) {
-  return {.region = RegionId(region), .peer = PeerId(1), .compact = to};
-}
 
 // Appends to region 9 and compacts it right away: fills segments without keeping them.
 class Churn {

@@ -9,6 +9,7 @@
 #include "codec/crc32c.h"
 #include "codec/integers.h"
 #include "wal/format/entry_block.h"
+#include "wal/format/format.h"
 #include "wal/format/read_piece.h"
 #include "wal/recovery/recovery.h"
 
@@ -23,11 +24,6 @@ Status Damaged(std::uint64_t offset, const std::string& what) {
   return Status(Code::kCorruption, "at offset " + std::to_string(offset) + ": " + what +
                                        "; export the region again, or take another copy of the "
                                        "file");
-}
-
-void PutLogId(std::string* out, const LogId& id) {
-  codec::PutVarint(out, id.index.value());
-  codec::PutVarint(out, id.term.value());
 }
 
 Status ReadEntries(codec::Reader& reader, std::uint64_t file_bytes, LogSlice* slice) {

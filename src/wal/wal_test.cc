@@ -6,6 +6,7 @@
 namespace rutile::wal {
 namespace {
 
+using testing::Compact;
 using ::testing::HasSubstr;
 using testing::Id;
 using testing::MakeEntry;
@@ -21,10 +22,6 @@ std::string IdsOf(const Result<LogSlice>& slice) {
 
 std::string Read(Rig& rig, std::uint64_t prev, std::uint64_t to, std::size_t bytes = 1 << 20) {
   return IdsOf(rig.opened.wal->Read(RegionId(1), Index(prev), Index(to), bytes));
-}
-
-RegionWrite Compact(std::uint64_t region, LogId to) {
-  return {.region = RegionId(region), .peer = PeerId(1), .compact = to};
 }
 
 TEST(Wal, AnEmptyDirectoryIsAnEmptyLog) {

@@ -23,11 +23,6 @@ enum ItemFlag : std::uint8_t {
   kMoved = 64,
 };
 
-void PutLogId(std::string* out, const LogId& id) {
-  codec::PutVarint(out, id.index.value());
-  codec::PutVarint(out, id.term.value());
-}
-
 LogId ReadLogId(codec::Reader& reader) {
   const Index index(reader.Varint());
   return {.term = Term(reader.Varint()), .index = index};
@@ -179,6 +174,11 @@ std::uint64_t Item::EntryCount() const {
   std::uint64_t count = 0;
   for (const EntryRun& run : runs) count += run.count;
   return count;
+}
+
+void PutLogId(std::string* out, const LogId& id) {
+  codec::PutVarint(out, id.index.value());
+  codec::PutVarint(out, id.term.value());
 }
 
 LogId Item::LastEntry() const {

@@ -110,6 +110,9 @@ struct Item {
   LogId LastEntry() const;
   friend bool operator==(const Item&, const Item&) = default;
 };
+
+// Appends the index and then the term, each as a varint.
+void PutLogId(std::string* out, const LogId& id);
 void PutItem(std::string* out, const Item& item);
 // What PutItem appends has no more than this, whatever the numbers in it are.
 std::size_t MostItemBytes(const Item& item);

@@ -75,6 +75,10 @@ RegionWrite WriteOf(std::uint64_t region, LogId prev, std::uint64_t term, std::u
   return write;
 }
 
+RegionWrite Compact(std::uint64_t region, LogId to) {
+  return {.region = RegionId(region), .peer = PeerId(1), .compact = to};
+}
+
 LogId Id(std::uint64_t index, std::uint64_t term) {
   return {.term = Term(term), .index = Index(index)};
 }

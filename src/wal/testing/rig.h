@@ -56,6 +56,8 @@ class Rig {
 // Entries (first, first + count) of `term` behind `prev`, each with `bytes` of payload.
 RegionWrite WriteOf(std::uint64_t region, LogId prev, std::uint64_t term, std::uint64_t count,
                     std::size_t bytes = 10);
+// Returns a write that compacts the log of the region up to `to`.
+RegionWrite Compact(std::uint64_t region, LogId to);
 LogId Id(std::uint64_t index, std::uint64_t term);
 // For golden bytes.
 std::string Hex(std::string_view bytes);
