@@ -74,8 +74,6 @@ std::string LostRangeKey(std::uint8_t family, std::string_view start) {
 std::string LostRangeKeysBegin() { return std::string(1, kLostRange); }
 std::string LostRangeKeysEnd() { return After(kLostRange); }
 
-std::string NodeIdentityKey() { return {kNode, 'i'}; }
-
 std::string StoreFenceKey() { return {kNode, 'f'}; }
 
 }  // namespace rutile::codec

@@ -19,7 +19,7 @@ namespace rutile::codec {
 //     'R' u64be(region) 's'    up to where garbage of a region may have been collected
 //     'R' u64be(region) 't'    the last peer of a region that was destroyed here
 //     'S' 'f'                  stores that `rutile recover` has fenced
-//     'S' 'i'                  identity of the node
+//     'S' 'i'                  reserved, never written
 
 // Of a user's key. Keys of users sort as they do without the prefix.
 std::string DataKey(std::string_view user_key);
@@ -48,7 +48,6 @@ std::string LostRangeKey(std::uint8_t family, std::string_view start);
 std::string LostRangeKeysBegin();
 std::string LostRangeKeysEnd();
 
-std::string NodeIdentityKey();
 std::string StoreFenceKey();
 
 }  // namespace rutile::codec

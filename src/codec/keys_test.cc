@@ -22,7 +22,6 @@ TEST(Keys, GoldenBytes) {
   EXPECT_EQ(PlacementKey("tso"), "Ptso");
   EXPECT_EQ(PlacementKeysBegin(), "P");
   EXPECT_EQ(PlacementKeysEnd(), "Q");
-  EXPECT_EQ(NodeIdentityKey(), "Si");
   EXPECT_EQ(StoreFenceKey(), "Sf");
 }
 

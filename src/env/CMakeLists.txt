@@ -8,7 +8,6 @@ rutile_library(env
     posix/memory_limit.cc
     posix/posix_clock.cc
     posix/posix_files.cc
-    posix/strand_pool.cc
     posix/thread_executor.cc
     posix/thread_priority.cc
     sim/machine.cc

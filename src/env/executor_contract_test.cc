@@ -5,7 +5,6 @@
 #include "base/check.h"
 #include "env/posix/event_loop.h"
 #include "env/posix/posix_clock.h"
-#include "env/posix/strand_pool.h"
 #include "env/posix/thread_executor.h"
 #include "env/sim/sim_clock.h"
 #include "env/sim/sim_executor.h"
@@ -46,18 +45,6 @@ class LoopSubject final : public Subject {
  private:
   posix::PosixClock clock_;
   posix::EventLoop loop_{"subject"};
-};
-
-class StrandSubject final : public Subject {
- public:
-  Executor& executor() override { return *executor_; }
-  const Clock& clock() override { return clock_; }
-  void Shutdown() override { pool_.Shutdown(); }
-
- private:
-  posix::PosixClock clock_;
-  posix::StrandPool pool_{"subject", 2};
-  std::unique_ptr<Executor> executor_ = pool_.NewStrand();
 };
 
 class SimSubject final : public Subject {
@@ -231,7 +218,6 @@ TEST_P(ExecutorContract, DestroyedTasksMayPost) {
 
 INSTANTIATE_TEST_SUITE_P(Thread, ExecutorContract, ::testing::Values(&Make<ThreadSubject>));
 INSTANTIATE_TEST_SUITE_P(Loop, ExecutorContract, ::testing::Values(&Make<LoopSubject>));
-INSTANTIATE_TEST_SUITE_P(Strand, ExecutorContract, ::testing::Values(&Make<StrandSubject>));
 INSTANTIATE_TEST_SUITE_P(Sim, ExecutorContract, ::testing::Values(&Make<SimSubject>));
 
 }  // namespace

@@ -63,13 +63,6 @@ void DeadlockDetector::RemoveIf(Predicate predicate) {
   for (const Id& id : gone) Remove(id);
 }
 
-void DeadlockDetector::RemoveTransaction(Timestamp waiter) {
-  const auto ids = of_waiter_.find(waiter);
-  if (ids == of_waiter_.end()) return;
-  for (const Id& id : ids->second) waits_.erase(id);
-  of_waiter_.erase(ids);
-}
-
 void DeadlockDetector::RemoveStore(StoreId store) {
   RemoveIf([&](const Id& id, const Wait&) { return id.store == store; });
 }

@@ -38,8 +38,6 @@ class DeadlockDetector {
     return Add(id, std::vector<WaitFor>{wait}, now);
   }
   void Remove(Id id);
-  // All waits of a transaction, which has come to its end.
-  void RemoveTransaction(Timestamp waiter);
   // All that were told of by a store.
   void RemoveStore(StoreId store);
   // All that were told of last before `then`.

@@ -74,11 +74,6 @@ TEST(DeadlockDetector, WhatHasEndedIsInNoCircle) {
   detector.Remove(Id(1));
   EXPECT_FALSE(closes());
   add();
-  detector.RemoveTransaction(Timestamp(2));
-  EXPECT_TRUE(closes());
-  detector.RemoveTransaction(Timestamp(1));
-  EXPECT_FALSE(closes());
-  add();
   detector.RemoveStore(StoreId(2));
   EXPECT_TRUE(closes());
   detector.RemoveStore(StoreId(1));

@@ -160,20 +160,6 @@ Histogram::Snapshot Histogram::Read() const {
   return snapshot;
 }
 
-std::uint64_t Histogram::Quantile(double fraction) const {
-  RUTILE_CHECK(fraction > 0 && fraction <= 1);
-  const Snapshot snapshot = Read();
-  if (snapshot.count == 0 || buckets_.bounds.empty()) return 0;
-  const auto wanted =
-      static_cast<std::uint64_t>(std::ceil(fraction * static_cast<double>(snapshot.count)));
-  std::uint64_t below = 0;
-  for (std::size_t i = 0; i < buckets_.bounds.size(); ++i) {
-    below += snapshot.counts[i];
-    if (below >= wanted) return buckets_.bounds[i];
-  }
-  return buckets_.bounds.back();
-}
-
 struct MetricRegistry::Metric {
   // The one of the metric's kind, or `read` in its place.
   std::unique_ptr<Counter> counter = nullptr;

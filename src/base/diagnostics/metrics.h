@@ -83,9 +83,6 @@ class Histogram {
   };
   // Not one moment's if values are being observed meanwhile, but the counts add up to `count`.
   Snapshot Read() const;
-  // The bound below which `fraction` of the values lie, rounded up to a bucket; the highest bound
-  // when it is above that, 0 without values. Requires 0 < fraction <= 1.
-  std::uint64_t Quantile(double fraction) const;
   const Buckets& buckets() const { return buckets_; }
 
  private:

@@ -34,17 +34,6 @@ TEST(Metrics, BoundsAreInclusive) {
   EXPECT_EQ(histogram.Read().counts, (std::vector<std::uint64_t>{2, 2, 2}));
 }
 
-TEST(Metrics, QuantileIsTheBoundOfItsBucket) {
-  Histogram histogram({.bounds = {10, 20, 30}});
-  EXPECT_EQ(histogram.Quantile(0.5), 0u);
-  for (std::uint64_t i = 1; i <= 100; ++i) histogram.Observe(i <= 50 ? i % 10 : 15);
-  EXPECT_EQ(histogram.Quantile(0.5), 10u);
-  EXPECT_EQ(histogram.Quantile(0.51), 20u);
-  EXPECT_EQ(histogram.Quantile(1), 20u);
-  histogram.Observe(99);
-  EXPECT_EQ(histogram.Quantile(1), 30u);
-}
-
 TEST(Metrics, NegativeSpansCountAsNone) {
   Histogram histogram(Buckets::Latency());
   histogram.Observe(Milliseconds(-5));

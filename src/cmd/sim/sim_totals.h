@@ -20,7 +20,6 @@ class SimTotals {
   // One line for each probe, with how often it was reached.
   void PrintProbes() const;
   std::uint64_t failed() const { return failed_.size(); }
-  const std::vector<std::uint64_t>& failed_seeds() const { return failed_; }
 
  private:
   struct Longest {

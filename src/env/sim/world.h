@@ -50,8 +50,6 @@ class World {
   SeededRandom NewRandom() { return SeededRandom(random_.Next()); }
   // Uniform in [low, high].
   Duration Between(Duration low, Duration high);
-  // True with the probability `per_million` / 1,000,000.
-  bool Chance(std::uint32_t per_million) { return random_.Below(1'000'000) < per_million; }
 
   // A hash of all that has happened and of all that was noted. Two runs that differ in it differ;
   // two that agree are the same run for all practical purposes.
