@@ -28,11 +28,11 @@ rutile_library(kv
     raw/raw_value.cc
     region_marks.cc
     split_keys.cc
-    txn/max_timestamp_sync.cc
-    txn/max_ts_limit.cc
+    timestamp/max_timestamp_sync.cc
+    timestamp/max_ts_limit.cc
     txn/range_removal.cc
     txn/region_flashback.cc
-    txn/resolved_timestamps.cc
+    timestamp/resolved_timestamps.cc
     txn/txn_kv.cc
     txn/txn_read_admission.cc
     txn/txn_scan.cc
@@ -61,10 +61,10 @@ rutile_test(kv
     request_cost_test.cc
     split_keys_test.cc
     txn/destroy_range_test.cc
-    txn/max_ts_limit_test.cc
+    timestamp/max_ts_limit_test.cc
     txn/read_admission_test.cc
     txn/region_flashback_test.cc
-    txn/resolved_timestamps_test.cc
+    timestamp/resolved_timestamps_test.cc
     txn/time_limit_test.cc
     txn/txn_async_test.cc
     txn/txn_kv_test.cc

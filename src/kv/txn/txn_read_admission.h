@@ -5,7 +5,7 @@
 
 #include "base/ids.h"
 #include "base/status.h"
-#include "kv/txn/max_ts_limit.h"
+#include "kv/timestamp/max_ts_limit.h"
 #include "mvcc/types.h"
 #include "store/read/read_admission.h"
 #include "txn/concurrency_manager.h"

@@ -10,7 +10,7 @@
 #include "base/task.h"
 #include "base/time.h"
 #include "env/env.h"
-#include "kv/txn/max_timestamp_sync.h"
+#include "kv/timestamp/max_timestamp_sync.h"
 #include "mvcc/types.h"
 
 namespace rutile::kv {

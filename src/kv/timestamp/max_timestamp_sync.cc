@@ -1,4 +1,4 @@
-#include "kv/txn/max_timestamp_sync.h"
+#include "kv/timestamp/max_timestamp_sync.h"
 
 #include <optional>
 

@@ -6,7 +6,7 @@
 
 #include "base/ids.h"
 #include "base/mutex.h"
-#include "kv/txn/max_timestamp_sync.h"
+#include "kv/timestamp/max_timestamp_sync.h"
 #include "mvcc/types.h"
 #include "store/store.h"
 #include "txn/concurrency_manager.h"

@@ -1,4 +1,4 @@
-#include "kv/txn/max_ts_limit.h"
+#include "kv/timestamp/max_ts_limit.h"
 
 #include <algorithm>
 #include <string>

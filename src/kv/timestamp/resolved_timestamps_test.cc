@@ -1,6 +1,6 @@
 // Stale reads of transactions: which are served without asking anybody.
 
-#include "kv/txn/resolved_timestamps.h"
+#include "kv/timestamp/resolved_timestamps.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -1,4 +1,4 @@
-#include "kv/txn/resolved_timestamps.h"
+#include "kv/timestamp/resolved_timestamps.h"
 
 #include <algorithm>
 #include <cstdint>
