@@ -30,13 +30,18 @@ rutile_library(kv
     split_keys.cc
     timestamp/max_timestamp_sync.cc
     timestamp/max_ts_limit.cc
+    timestamp/resolved_timestamps.cc
+    txn/async_prewrite.cc
+    txn/range_commands.cc
     txn/range_removal.cc
     txn/region_flashback.cc
-    timestamp/resolved_timestamps.cc
+    txn/txn_commands.cc
     txn/txn_kv.cc
     txn/txn_read_admission.cc
+    txn/txn_reads.cc
     txn/txn_scan.cc
     txn/txn_scheduler.cc
+    txn/txn_validator.cc
   DEPS base codec env pairs engine mvcc txn store
   LIBS ${FARMHASH})
 
@@ -60,13 +65,18 @@ rutile_test(kv
     raw/raw_kv_test.cc
     request_cost_test.cc
     split_keys_test.cc
-    txn/destroy_range_test.cc
     timestamp/max_ts_limit_test.cc
+    timestamp/resolved_timestamps_test.cc
+    timestamp/timestamp_verifier_test.cc
+    txn/async_prewrite_test.cc
+    txn/destroy_range_test.cc
+    txn/range_removal_test.cc
     txn/read_admission_test.cc
     txn/region_flashback_test.cc
-    timestamp/resolved_timestamps_test.cc
     txn/time_limit_test.cc
     txn/txn_async_test.cc
     txn/txn_kv_test.cc
+    txn/txn_scan_test.cc
+    txn/txn_validator_test.cc
   DEPS kv engine_testing)
 set_tests_properties(kv PROPERTIES COST 100)  # It takes longest, so it begins first.

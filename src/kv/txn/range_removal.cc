@@ -5,8 +5,7 @@
 
 namespace rutile::kv {
 
-std::optional<store::RegionError> RangeOutside(const store::Region& region,
-                                               const KeyBorders& range) {
+std::optional<store::RegionError> RangeOutside(const store::Region& region, const KeyRange& range) {
   if (region.Contains(range.lower) &&
       (region.end_key.empty() || (!range.upper.empty() && range.upper <= region.end_key))) {
     return std::nullopt;
@@ -14,15 +13,15 @@ std::optional<store::RegionError> RangeOutside(const store::Region& region,
   return store::NotIn(region, range.lower);
 }
 
-std::optional<KeyBorders> Overlap(const store::Region& region, const KeyBorders& range) {
-  KeyBorders part{.lower = std::max(range.lower, region.start_key), .upper = range.upper};
+std::optional<KeyRange> Overlap(const store::Region& region, const KeyRange& range) {
+  KeyRange part{.lower = std::max(range.lower, region.start_key), .upper = range.upper};
   const bool ends_first = part.upper.empty() || region.end_key < part.upper;
   if (!region.end_key.empty() && ends_first) part.upper = region.end_key;
   if (!part.upper.empty() && part.lower >= part.upper) return std::nullopt;
   return part;
 }
 
-store::Command RemovalCommand(const KeyBorders& range) {
+store::Command RemovalCommand(const KeyRange& range) {
   store::Command command;
   for (const engine::Family family :
        {engine::Family::kLock, engine::Family::kWrite, engine::Family::kDefault}) {
@@ -32,6 +31,24 @@ store::Command RemovalCommand(const KeyBorders& range) {
                                  .value = range.upper});
   }
   return command;
+}
+
+Result<std::vector<RegionRange>> SplitByLedRegions(const std::vector<store::GateState>& replicas,
+                                                   const KeyRange& range) {
+  std::vector<RegionRange> parts;
+  for (const store::GateState& replica : replicas) {
+    const store::Region& region = *replica.region;
+    std::optional<KeyRange> part = Overlap(region, range);
+    if (region.id == store::kPlacementRegion || !part) continue;
+    if (!replica.is_leader && replica.leader.IsZero()) {
+      return Status(Code::kUnavailable,
+                    "region " + ToString(region.id) + " has no leader; try again");
+    }
+    if (!replica.is_leader) continue;
+    parts.push_back(
+        {.header = {.region = region.id, .epoch = region.epoch}, .range = *std::move(part)});
+  }
+  return parts;
 }
 
 void RangeRemoval::End(RegionId region, TxnReply<RangeRemoved> reply) {

@@ -3,22 +3,35 @@
 #include <cstddef>
 #include <optional>
 #include <utility>
+#include <vector>
 
+#include "base/key_range.h"
 #include "base/mutex.h"
 #include "base/status.h"
-#include "kv/txn/txn_kv.h"
+#include "kv/txn/txn_types.h"
 #include "store/apply/command.h"
+#include "store/store.h"
 
 // The parts of removing a range of transactional keys. Ranges are encoded like region boundaries.
 namespace rutile::kv {
 
 // Returns an error unless the whole range lies in the region.
-std::optional<store::RegionError> RangeOutside(const store::Region& region,
-                                               const KeyBorders& range);
+std::optional<store::RegionError> RangeOutside(const store::Region& region, const KeyRange& range);
 // Returns the part of the range that lies in the region, if there is one.
-std::optional<KeyBorders> Overlap(const store::Region& region, const KeyBorders& range);
+std::optional<KeyRange> Overlap(const store::Region& region, const KeyRange& range);
 // Returns the command that deletes the range from all three column families.
-store::Command RemovalCommand(const KeyBorders& range);
+store::Command RemovalCommand(const KeyRange& range);
+
+// The part of a range that lies in one region.
+struct RegionRange {
+  store::RequestHeader header = {};
+  KeyRange range = {};
+};
+// Returns the parts of `range` in the regions that this store leads, given the state of its
+// replicas. It fails if an overlapping region has no known leader, because then no store might
+// remove that part.
+Result<std::vector<RegionRange>> SplitByLedRegions(const std::vector<store::GateState>& replicas,
+                                                   const KeyRange& range);
 
 // Collects the results of a removal that spans regions, and answers after the last. Thread-safe.
 class RangeRemoval {

@@ -2,7 +2,9 @@
 
 #include <algorithm>
 #include <iterator>
+#include <set>
 #include <string>
+#include <string_view>
 #include <variant>
 
 #include "codec/memcomparable.h"
@@ -47,9 +49,9 @@ const std::string& KeyOf(const mvcc::Scanner::Item& item) {
 
 // The locks in memory that are the region's, among what the engine has in a scan: each takes the
 // place of what its key has there.
-TxnKv::Items WithLocks(const store::Region& region, const TxnScan& scan, TxnKv::Items items,
-                       const Locks& locks) {
-  TxnKv::Items in_memory, all;
+TxnItems WithLocks(const store::Region& region, const TxnScan& scan, TxnItems items,
+                   const Locks& locks) {
+  TxnItems in_memory, all;
   for (const auto& [key, lock] : locks) {
     if (KeyOutside(region, key)) continue;
     in_memory.emplace_back(mvcc::KeyIsLocked{.key = key, .lock = lock});
@@ -68,8 +70,8 @@ TxnKv::Items WithLocks(const store::Region& region, const TxnScan& scan, TxnKv::
 
 }  // namespace
 
-std::optional<TxnReply<TxnKv::Items>> TxnWalk::Go(const store::ReadView& data,
-                                                  const mvcc::View& view, const Locks& locks) {
+std::optional<TxnReply<TxnItems>> TxnWalk::Go(const store::ReadView& data, const mvcc::View& view,
+                                              const Locks& locks) {
   auto error =
       scan_.reverse ? UpperOutside(data.region, scan_.start) : KeyOutside(data.region, scan_.start);
   if (error) return *std::move(error);
@@ -116,6 +118,26 @@ void CountItem(const mvcc::Scanner::Item& item, store::ReadTurn& turn) {
       (pair != nullptr ? pair->value.size() : HeapBytesOf(std::get<mvcc::KeyIsLocked>(item).lock));
   turn.Step(bytes);
   turn.Keep(sizeof(item) + bytes);
+}
+
+std::vector<mvcc::KeyIsLocked> MergeLocks(const store::Region& region,
+                                          std::vector<mvcc::KeyIsLocked> stored,
+                                          const Locks& in_memory, std::size_t limit) {
+  std::set<std::string_view> stored_keys;
+  for (const mvcc::KeyIsLocked& one : stored) stored_keys.insert(one.key);
+  std::vector<mvcc::KeyIsLocked> all;
+  for (const auto& [key, lock] : in_memory) {
+    if (!stored_keys.contains(key) && !KeyOutside(region, key)) {
+      all.push_back({.key = key, .lock = lock});
+    }
+  }
+  std::ranges::move(stored, std::back_inserter(all));
+  std::ranges::stable_sort(all, {}, &mvcc::KeyIsLocked::key);
+  // The limit must not separate the shared locks of one key.
+  std::size_t end = std::min(all.size(), limit);
+  while (end > 0 && end < all.size() && all[end].key == all[end - 1].key) ++end;
+  all.erase(all.begin() + static_cast<std::ptrdiff_t>(end), all.end());
+  return all;
 }
 
 }  // namespace rutile::kv

@@ -3,8 +3,9 @@
 #include <memory>
 #include <optional>
 #include <utility>
+#include <vector>
 
-#include "kv/txn/txn_kv.h"
+#include "kv/txn/txn_types.h"
 #include "mvcc/reader.h"
 #include "mvcc/scanner.h"
 #include "store/read/read_view.h"
@@ -19,8 +20,8 @@ class TxnWalk {
   explicit TxnWalk(TxnScan scan) : scan_(std::move(scan)) {}
 
   // Nothing: there is more, for another turn.
-  std::optional<TxnReply<TxnKv::Items>> Go(const store::ReadView& data, const mvcc::View& view,
-                                           const txn::ConcurrencyManager::Locks& locks);
+  std::optional<TxnReply<TxnItems>> Go(const store::ReadView& data, const mvcc::View& view,
+                                       const txn::ConcurrencyManager::Locks& locks);
 
  private:
   // Adds what the scanner has, as far as the turn goes. False: there is more.
@@ -28,7 +29,7 @@ class TxnWalk {
 
   TxnScan scan_;
   std::unique_ptr<mvcc::Scanner> scanner_;  // Null: nothing is kept of an earlier turn.
-  TxnKv::Items items_;
+  TxnItems items_;
 };
 
 // Returns the bytes that a lock holds outside of its own object. The lock of a primary key can list
@@ -37,5 +38,13 @@ std::size_t HeapBytesOf(const mvcc::Lock& lock);
 
 // Counts what a turn has added to its answer.
 void CountItem(const mvcc::Scanner::Item& item, store::ReadTurn& turn);
+
+// Merges the result of a lock scan with the in-memory locks that lie in the region, in key order.
+// A stored lock hides the in-memory lock of the same key. The result has at most `limit` locks,
+// plus any further shared locks of its last key.
+std::vector<mvcc::KeyIsLocked> MergeLocks(const store::Region& region,
+                                          std::vector<mvcc::KeyIsLocked> stored,
+                                          const txn::ConcurrencyManager::Locks& in_memory,
+                                          std::size_t limit);
 
 }  // namespace rutile::kv
