@@ -10,6 +10,7 @@ rutile_library(env
     posix/posix_files.cc
     posix/thread_executor.cc
     posix/thread_priority.cc
+    sim/disk_faults.cc
     sim/machine.cc
     sim/sim_clock.cc
     sim/sim_executor.cc
@@ -32,6 +33,7 @@ rutile_test(env
     posix/posix_clock_test.cc
     posix/posix_files_test.cc
     posix/threads_test.cc
+    sim/disk_faults_test.cc
     sim/sim_files_test.cc
     sim/world_test.cc
   DEPS base env)

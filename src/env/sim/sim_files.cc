@@ -111,22 +111,16 @@ SimFileSystem::Latency& SimFileSystem::LatencyOf(Operation operation) {
 }
 
 Status SimFileSystem::Begin(Operation operation, std::string_view what, const std::string& path) {
-  if (stalled_until_ > world_.Now()) world_.Take(stalled_until_ - world_.Now());
+  if (const Duration stall = faults_.stalled_until() - world_.Now(); stall > Duration(0)) {
+    world_.Take(stall);
+  }
   const Latency& latency = LatencyOf(operation);
   if (latency.max > Duration(0)) {
-    const auto slow = slowness_.find(operation == Operation::kList ? Operation::kRead : operation);
-    const bool is_slow = slow != slowness_.end() && world_.Now() < slow->second.until;
-    const std::int64_t factor = is_slow ? slow->second.factor : 1;
+    const std::int64_t factor = faults_.LatencyFactor(operation, world_.Now());
     world_.Take(factor * world_.Between(latency.min, latency.max));
   }
   if (!has_power_) return Error(Code::kIoError, what, path, "the power is off");
-  std::uint64_t& to_fail = fail_next_[operation];
-  if (to_fail > 0) {
-    --to_fail;
-    return Error(Code::kIoError, what, path, "Input/output error");
-  }
-  const std::uint32_t rate = failure_rate_[operation];
-  if (rate > 0 && random_.Below(1'000'000) < rate) {
+  if (faults_.ShouldFail(operation, random_)) {
     return Error(Code::kIoError, what, path, "Input/output error");
   }
   return {};
@@ -204,14 +198,13 @@ Status SimFileSystem::ReserveRoom(const SimInode& inode, const std::string& path
 }
 
 Status SimFileSystem::TakeDescriptor(std::string_view what, const std::string& path) {
-  if (world_.Now() >= no_descriptors_until_) return {};
-  has_lacked_descriptors_ = true;
+  if (faults_.TryTakeDescriptor(world_.Now())) return {};
   return Error(Code::kResourceExhausted, what, path, "Too many open files");
 }
 
 Status SimFileSystem::SyncInode(SimInode& inode, const std::string& path) {
   Status status = BeginChange(Operation::kSync, "sync", path);
-  if (status.ok() && lies_) return status;
+  if (status.ok() && faults_.ignores_syncs()) return status;
   if (status.ok()) {
     inode.Sync();
   } else if (has_power_) {
@@ -406,8 +399,7 @@ Result<std::uint64_t> SimFileSystem::FreeBytesIn(const std::string& given) {
 void SimFileSystem::KillProcess() {
   ++process_;
   locks_.clear();
-  fail_next_.clear();
-  no_descriptors_until_ = {};
+  faults_.OnProcessKilled();
 }
 
 void SimFileSystem::CutPower(Loss loss) {
@@ -427,7 +419,7 @@ void SimFileSystem::CutPower(Loss loss) {
   has_power_ = true;
   power_fails_at_.reset();
   on_power_failure_ = nullptr;
-  stalled_until_ = {};
+  faults_.EndStall();
 }
 
 void SimFileSystem::FailPowerAfter(std::uint64_t changes, std::function<void()> notify) {
@@ -437,27 +429,25 @@ void SimFileSystem::FailPowerAfter(std::uint64_t changes, std::function<void()> 
 }
 
 void SimFileSystem::FailNext(Operation operation, std::uint64_t count) {
-  fail_next_[operation] = count;
+  faults_.FailNext(operation, count);
 }
 
 void SimFileSystem::SetFailureRate(Operation operation, std::uint32_t per_million) {
-  failure_rate_[operation] = per_million;
+  faults_.SetFailureRate(operation, per_million);
 }
 
 void SimFileSystem::SetLatency(Operation operation, const Latency& latency) {
   LatencyOf(operation) = latency;
 }
 
-void SimFileSystem::StallFor(Duration span) {
-  stalled_until_ = std::max(stalled_until_, world_.Now() + span);
-}
+void SimFileSystem::StallFor(Duration span) { faults_.StallUntil(world_.Now() + span); }
 
 void SimFileSystem::TakeDescriptorsFor(Duration span) {
-  no_descriptors_until_ = std::max(no_descriptors_until_, world_.Now() + span);
+  faults_.ExhaustDescriptorsUntil(world_.Now() + span);
 }
 
 void SimFileSystem::SlowFor(Operation operation, std::int64_t factor, Duration span) {
-  slowness_[operation] = {.factor = factor, .until = world_.Now() + span};
+  faults_.SlowUntil(operation, factor, world_.Now() + span);
 }
 
 void SimFileSystem::Wipe() {

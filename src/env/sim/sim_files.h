@@ -14,6 +14,7 @@
 #include "base/status.h"
 #include "base/time.h"
 #include "env/env.h"
+#include "env/sim/disk_faults.h"
 #include "env/sim/sim_inode.h"
 #include "env/sim/world.h"
 
@@ -56,8 +57,7 @@ class SimFileSystem final : public FileSystem {
     Latency write = {};
     Latency sync = {};  // Of files and of directories.
   };
-  // A listing fails for itself, and is as slow as a read.
-  enum class Operation : std::uint8_t { kRead, kWrite, kSync, kList };
+  using Operation = DiskOperation;
 
   explicit SimFileSystem(World& world) : SimFileSystem(world, Options()) {}
   SimFileSystem(World& world, const Options& options);
@@ -108,21 +108,21 @@ class SimFileSystem final : public FileSystem {
   }
   // The process has no descriptor left for the next `span`: what needs one fails.
   void TakeDescriptorsFor(Duration span);
-  void GiveDescriptorsBack() { no_descriptors_until_ = {}; }
+  void GiveDescriptorsBack() { faults_.RestoreDescriptors(); }
   // Whether anything has ever failed for that.
-  bool has_lacked_descriptors() const { return has_lacked_descriptors_; }
+  bool has_lacked_descriptors() const { return faults_.has_lacked_descriptors(); }
   void SetLatency(Operation operation, const Latency& latency);
   // From now on syncs report success and do nothing, as those of a disk with a cache that it does
   // not own up to. No software survives it: for trying out those who should notice.
-  void LieAboutSyncs() { lies_ = true; }
+  void LieAboutSyncs() { faults_.IgnoreSyncs(); }
   // Every operation of the next `span` returns only at its end.
   void StallFor(Duration span);
-  void EndStall() { stalled_until_ = {}; }
+  void EndStall() { faults_.EndStall(); }
   // For `span` what of this kind takes time takes `factor` times as long, instead of what was said
   // before. An operation that begins later does not, whatever it is a part of: a task that has many
   // is not slow to its end.
   void SlowFor(Operation operation, std::int64_t factor, Duration span);
-  void EndSlowness() { slowness_.clear(); }
+  void EndSlowness() { faults_.EndSlowdowns(); }
   // Another disk is put in, with nothing on it. Call it while no process runs.
   void Wipe();
   // All files, in order.
@@ -183,17 +183,7 @@ class SimFileSystem final : public FileSystem {
   bool interrupted_ = false;  // The last change begun is the one during which the power failed.
   std::optional<std::uint64_t> power_fails_at_;
   std::function<void()> on_power_failure_;
-  std::map<Operation, std::uint64_t> fail_next_;
-  std::map<Operation, std::uint32_t> failure_rate_;
-  Duration stalled_until_ = {};
-  Duration no_descriptors_until_ = {};
-  bool has_lacked_descriptors_ = false;
-  struct Slowness {
-    std::int64_t factor = 1;
-    Duration until = {};
-  };
-  std::map<Operation, Slowness> slowness_;
-  bool lies_ = false;
+  DiskFaults faults_;
 };
 
 }  // namespace rutile::sim
