@@ -7,7 +7,6 @@ add_executable(rutile
   admin/access_command.cc
   admin/config_command.cc
   admin/gc.cc
-  admin/gc_life.cc
   admin/keyspace.cc
   backup/backup_command.cc
   backup/backup_text.cc
@@ -35,20 +34,17 @@ add_executable(rutile
   kv/pair_lines.cc
   kv/progress.cc
   kv/shell_history.cc
-  kv/text_lines.cc
   kv/times_to_live.cc
   kv/txn_shell.cc
   main.cc
   options.cc
   output.cc
-  read_file.cc
   serve/config_file.cc
   serve/free_port.cc
   serve/playground.cc
   serve/serve.cc
   serve/serve_flags.cc
-  serve/setting_range.cc
-  serve/settings.cc
+  serve/stale_access_control.cc
   serve/stderr_log.cc
   serve/tidb.cc
   sim/sim_command.cc
@@ -72,9 +68,6 @@ rutile_test(cmd
   SOURCES
     kv/pair_lines.cc
     kv/pair_lines_test.cc
-    kv/text_lines.cc
-    kv/text_lines_test.cc
-    read_file.cc
     text.cc
-  DEPS base
+  DEPS base env
   LIBS nlohmann_json::nlohmann_json)

@@ -9,7 +9,7 @@
 #include "base/trim.h"
 #include "proto/keyspacepb.pb.h"
 #include "proto/pdpb.pb.h"
-#include "server/secrets.h"
+#include "server/security/secrets.h"
 
 namespace rutile::cmd {
 namespace {

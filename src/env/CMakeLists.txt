@@ -8,6 +8,8 @@ rutile_library(env
     posix/memory_limit.cc
     posix/posix_clock.cc
     posix/posix_files.cc
+    posix/read_file.cc
+    posix/text_lines.cc
     posix/thread_executor.cc
     posix/thread_priority.cc
     sim/disk_faults.cc
@@ -32,6 +34,7 @@ rutile_test(env
     posix/memory_limit_test.cc
     posix/posix_clock_test.cc
     posix/posix_files_test.cc
+    posix/text_lines_test.cc
     posix/threads_test.cc
     sim/disk_faults_test.cc
     sim/sim_files_test.cc

@@ -13,19 +13,21 @@ rutile_library(server
     bootstrap/node_names.cc
     bootstrap/own_address.cc
     bootstrap/own_cluster.cc
-    bootstrap/stale_access_control.cc
-    certificate_watch.cc
-    data_encryption.cc
-    deleted_files.cc
-    diagnosis.cc
-    disk_space_wait.cc
-    identity_guard.cc
-    node_settings.cc
-    peer_finder.cc
-    profiles.cc
-    secrets.cc
+    peers/identity_guard.cc
+    peers/peer_finder.cc
+    ports/diagnosis.cc
+    ports/profiles.cc
+    security/certificate_watch.cc
+    security/secrets.cc
     server.cc
     server_threads.cc
-  DEPS base codec codec_crc32c env crypto wal engine txn cop store kv placement schedule transport_h2 client
-       client_grpc node rpc recovery proto
+    settings/gc_life.cc
+    settings/node_settings.cc
+    settings/setting_range.cc
+    settings/settings.cc
+    storage/data_encryption.cc
+    storage/deleted_files.cc
+    storage/disk_space_wait.cc
+  DEPS base codec env crypto wal engine txn cop store kv placement schedule transport_h2 client client_grpc node rpc
+       recovery proto
   LIBS nlohmann_json::nlohmann_json ${PROFILER})

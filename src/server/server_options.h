@@ -8,7 +8,7 @@
 #include "base/diagnostics/log.h"
 #include "base/time.h"
 #include "client/tls_files.h"
-#include "cmd/admin/gc_life.h"
+#include "server/settings/gc_life.h"
 #include "codec/api_version.h"
 #include "engine/rocks/rocks_engine.h"
 #include "kv/raw/raw_kv.h"

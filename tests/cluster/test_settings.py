@@ -18,7 +18,7 @@ def ranges():
     for option in re.split(r'\n(?=  -)', run('serve', '--help').stdout):
         if numeric := re.match(r'  --(\S+) (U?INT|FLOAT)', option):
             bounds = re.search(r'Range: (?:0 or )?(\d+) to (\d+)', option)
-            assert bounds, f'--{numeric[1]} has no range; add one to src/cmd/serve/setting_range.cc'
+            assert bounds, f'--{numeric[1]} has no range; add one to src/server/settings/setting_range.cc'
             found[numeric[1]] = (int(bounds[1]), int(bounds[2]))
     assert len(found) > 20, found
     return found

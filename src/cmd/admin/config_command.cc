@@ -11,7 +11,7 @@
 #include "base/printable.h"
 #include "cmd/cluster/node_status.h"
 #include "cmd/commands.h"
-#include "cmd/serve/settings.h"
+#include "server/settings/settings.h"
 #include "proto/rutile/operator.pb.h"
 
 namespace rutile::cmd {

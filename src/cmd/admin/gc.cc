@@ -6,7 +6,7 @@
 
 #include "base/random.h"
 #include "client/gc/gc_rounds.h"
-#include "cmd/admin/gc_life.h"
+#include "server/settings/gc_life.h"
 #include "cmd/client_session.h"
 #include "cmd/commands.h"
 #include "env/posix/posix_clock.h"

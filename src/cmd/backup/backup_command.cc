@@ -18,7 +18,7 @@
 #include "cmd/client_session.h"
 #include "cmd/commands.h"
 #include "cmd/text.h"
-#include "server/data_encryption.h"
+#include "server/storage/data_encryption.h"
 
 namespace rutile::cmd {
 namespace {

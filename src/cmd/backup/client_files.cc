@@ -3,8 +3,8 @@
 #include <filesystem>
 #include <utility>
 
-#include "cmd/read_file.h"
-#include "server/secrets.h"
+#include "env/posix/read_file.h"
+#include "server/security/secrets.h"
 
 namespace rutile::cmd {
 namespace {

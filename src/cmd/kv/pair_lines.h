@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "base/status.h"
-#include "cmd/kv/text_lines.h"
+#include "env/posix/text_lines.h"
 #include "cmd/text.h"
 
 namespace rutile::cmd {

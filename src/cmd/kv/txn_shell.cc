@@ -20,7 +20,7 @@
 #include "cmd/kv/lock_waits.h"
 #include "cmd/kv/pair_lines.h"
 #include "cmd/kv/shell_history.h"
-#include "cmd/kv/text_lines.h"
+#include "env/posix/text_lines.h"
 #include "cmd/text.h"
 
 namespace rutile::cmd {

@@ -7,7 +7,7 @@
 #include <string>
 
 #include "cmd/commands.h"
-#include "cmd/read_file.h"
+#include "env/posix/read_file.h"
 
 namespace rutile::cmd {
 namespace {

@@ -6,7 +6,7 @@
 #include <map>
 
 #include "base/host_port.h"
-#include "cmd/serve/setting_range.h"
+#include "server/settings/setting_range.h"
 #include "env/posix/cpu_limit.h"
 #include "env/posix/memory_limit.h"
 #include "server/bootstrap/own_cluster.h"

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "cmd/commands.h"
-#include "cmd/read_file.h"
+#include "env/posix/read_file.h"
 #include "cmd/sim/sim_run.h"
 #include "cmd/sim/sim_scenarios.h"
 #include "env/posix/posix_clock.h"

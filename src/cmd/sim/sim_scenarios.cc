@@ -7,7 +7,7 @@
 
 #include "base/status.h"
 #include "cmd/commands.h"
-#include "cmd/read_file.h"
+#include "env/posix/read_file.h"
 #include "cmd/sim/sim_run.h"
 #include "sim/report/page.h"
 #include "sim/report/timeline_svg.h"

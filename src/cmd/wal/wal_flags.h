@@ -7,7 +7,7 @@
 
 #include "base/status.h"
 #include "env/posix/posix_files.h"
-#include "server/data_encryption.h"
+#include "server/storage/data_encryption.h"
 
 namespace rutile::cmd {
 

@@ -2,7 +2,7 @@
 #include <string>
 
 #include "cmd/commands.h"
-#include "cmd/read_file.h"
+#include "env/posix/read_file.h"
 #include "cmd/wal/wal_flags.h"
 #include "wal/log_streams.h"
 #include "wal/region_copy.h"

@@ -1,4 +1,4 @@
-#include "cmd/kv/text_lines.h"
+#include "env/posix/text_lines.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -9,7 +9,7 @@
 #include <string_view>
 #include <vector>
 
-#include "cmd/read_file.h"
+#include "env/posix/read_file.h"
 
 namespace rutile::cmd {
 namespace {

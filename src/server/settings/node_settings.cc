@@ -1,4 +1,4 @@
-#include "server/node_settings.h"
+#include "server/settings/node_settings.h"
 
 #include <algorithm>
 #include <cstdlib>

@@ -1,4 +1,4 @@
-#include "cmd/kv/text_lines.h"
+#include "env/posix/text_lines.h"
 
 #include <fcntl.h>
 #include <unistd.h>

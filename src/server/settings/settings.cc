@@ -1,4 +1,4 @@
-#include "cmd/serve/settings.h"
+#include "server/settings/settings.h"
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
@@ -9,7 +9,7 @@
 #include "base/printable.h"
 #include "cmd/commands.h"
 #include "cmd/serve/serve_flags.h"
-#include "cmd/serve/setting_range.h"
+#include "server/settings/setting_range.h"
 #include "env/posix/memory_limit.h"
 
 namespace rutile::cmd {

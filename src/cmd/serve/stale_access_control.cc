@@ -1,4 +1,4 @@
-#include "server/bootstrap/stale_access_control.h"
+#include "cmd/serve/stale_access_control.h"
 
 #include <signal.h>
 

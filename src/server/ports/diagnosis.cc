@@ -1,13 +1,13 @@
-#include "server/diagnosis.h"
+#include "server/ports/diagnosis.h"
 
 #include <algorithm>
 #include <memory>
 #include <utility>
 
 #include "cmd/commands.h"
-#include "cmd/read_file.h"
+#include "env/posix/read_file.h"
 #include "proto/rutile/operator.pb.h"
-#include "server/profiles.h"
+#include "server/ports/profiles.h"
 
 namespace rutile::cmd {
 namespace {

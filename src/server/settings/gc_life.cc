@@ -1,4 +1,4 @@
-#include "cmd/admin/gc_life.h"
+#include "server/settings/gc_life.h"
 
 #include <algorithm>
 

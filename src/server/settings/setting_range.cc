@@ -1,10 +1,10 @@
-#include "cmd/serve/setting_range.h"
+#include "server/settings/setting_range.h"
 
 #include <cstdlib>
 #include <vector>
 
 #include "base/printable.h"
-#include "cmd/admin/gc_life.h"
+#include "server/settings/gc_life.h"
 #include "placement/cluster/cluster_version.h"
 
 namespace rutile::cmd {

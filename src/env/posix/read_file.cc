@@ -1,4 +1,4 @@
-#include "cmd/read_file.h"
+#include "env/posix/read_file.h"
 
 #include <cerrno>
 #include <cstddef>
@@ -7,7 +7,7 @@
 #include <memory>
 #include <optional>
 
-#include "cmd/kv/text_lines.h"
+#include "env/posix/text_lines.h"
 
 namespace rutile::cmd {
 

@@ -1,4 +1,4 @@
-#include "server/profiles.h"
+#include "server/ports/profiles.h"
 
 #include <gperftools/profiler.h>
 #include <sys/mman.h>
@@ -10,7 +10,7 @@
 #include <thread>
 #include <utility>
 
-#include "cmd/read_file.h"
+#include "env/posix/read_file.h"
 
 // Of jemalloc; null in a program without it.
 extern "C" int mallctl(const char* name, void* old_value, std::size_t* old_size, void* new_value,

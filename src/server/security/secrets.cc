@@ -1,10 +1,10 @@
-#include "server/secrets.h"
+#include "server/security/secrets.h"
 
 #include <algorithm>
 #include <sstream>
 
 #include "base/trim.h"
-#include "cmd/read_file.h"
+#include "env/posix/read_file.h"
 
 namespace rutile::cmd {
 

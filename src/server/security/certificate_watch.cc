@@ -1,10 +1,10 @@
-#include "server/certificate_watch.h"
+#include "server/security/certificate_watch.h"
 
 #include <utility>
 
 #include "base/diagnostics/metrics.h"
 #include "base/host_port.h"
-#include "cmd/read_file.h"
+#include "env/posix/read_file.h"
 #include "crypto/digest.h"
 #include "env/posix/posix_clock.h"
 #include "transport/h2/certificate.h"

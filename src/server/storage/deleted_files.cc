@@ -1,4 +1,4 @@
-#include "server/deleted_files.h"
+#include "server/storage/deleted_files.h"
 
 #include <algorithm>
 #include <filesystem>

@@ -1,4 +1,4 @@
-#include "server/identity_guard.h"
+#include "server/peers/identity_guard.h"
 
 #include <utility>
 #include <vector>

@@ -1,11 +1,11 @@
-#include "server/data_encryption.h"
+#include "server/storage/data_encryption.h"
 
 #include <sys/stat.h>
 
 #include <algorithm>
 #include <utility>
 
-#include "cmd/read_file.h"
+#include "env/posix/read_file.h"
 #include "crypto/encrypted_files.h"
 #include "crypto/stray_headers.h"
 #include "engine/rocks/rocks_encryption.h"

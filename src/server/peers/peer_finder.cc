@@ -1,4 +1,4 @@
-#include "server/peer_finder.h"
+#include "server/peers/peer_finder.h"
 
 #include <algorithm>
 #include <utility>

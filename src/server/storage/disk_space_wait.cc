@@ -1,4 +1,4 @@
-#include "server/disk_space_wait.h"
+#include "server/storage/disk_space_wait.h"
 
 #include <vector>
 

@@ -7,7 +7,7 @@
 
 #include "base/diagnostics/log.h"
 #include "base/mutex.h"
-#include "cmd/serve/settings.h"
+#include "server/settings/settings.h"
 #include "env/env.h"
 #include "placement/placement.h"
 #include "rpc/server/guard.h"
