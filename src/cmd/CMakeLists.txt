@@ -44,6 +44,7 @@ add_executable(rutile
   serve/playground.cc
   serve/serve.cc
   serve/serve_flags.cc
+  serve/settings_parser.cc
   serve/stale_access_control.cc
   serve/stderr_log.cc
   serve/tidb.cc

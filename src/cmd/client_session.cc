@@ -78,7 +78,7 @@ void ClientFlags::AddTo(CLI::App& command) {
       ->envname("RUTILE_TLS_CERT");
   command.add_option("--tls-key", tls.key, "The key to it (PEM)")->envname("RUTILE_TLS_KEY");
   const auto read_token = [this](const std::string& path) {
-    const Result<std::vector<std::string>> tokens = ReadSecrets(path);
+    const Result<std::vector<std::string>> tokens = server::ReadSecrets(path);
     if (!tokens.ok())
       throw CLI::ValidationError("--token-file", std::string(tokens.status().message()));
     if (!tokens.value().empty()) token = tokens.value().front();

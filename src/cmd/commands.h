@@ -12,8 +12,6 @@ class Error;
 
 namespace rutile::cmd {
 
-inline constexpr const char* kVersion = "0.1.0";
-
 // What the process returns; docs/operations/running.md.
 inline constexpr int kExitOk = 0;
 inline constexpr int kExitFailed = 1;       // The operation failed.

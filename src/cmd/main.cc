@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/version.h"
 #include "cmd/commands.h"
 
 namespace {
@@ -45,7 +46,7 @@ int main(int argc, char** argv) {
   // the files that RocksDB and child processes create.
   ::umask(S_IRWXG | S_IRWXO);
   CLI::App app("Rutile: a distributed, transactional, ordered key-value store");
-  app.set_version_flag("--version", std::string("rutile ") + rutile::cmd::kVersion);
+  app.set_version_flag("--version", std::string("rutile ") + rutile::kVersion);
   app.require_subcommand(1);
   app.fallthrough(false);
   app.failure_message([](const CLI::App*, const CLI::Error& error) {

@@ -21,13 +21,12 @@ rutile_library(server
     security/secrets.cc
     server.cc
     server_threads.cc
-    settings/gc_life.cc
     settings/node_settings.cc
     settings/setting_range.cc
     settings/settings.cc
     storage/data_encryption.cc
     storage/deleted_files.cc
     storage/disk_space_wait.cc
-  DEPS base codec env crypto wal engine txn cop store kv placement schedule transport_h2 client client_grpc node rpc
-       recovery proto
+  DEPS base codec env crypto wal engine txn store kv placement schedule transport transport_h2 client access node
+       rpc_services rpc recovery proto
   LIBS nlohmann_json::nlohmann_json ${PROFILER})

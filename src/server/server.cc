@@ -48,22 +48,22 @@
 #include "server/bootstrap/loopback_check.h"
 #include "server/bootstrap/own_address.h"
 #include "server/bootstrap/own_cluster.h"
-#include "server/security/certificate_watch.h"
-#include "server/storage/data_encryption.h"
-#include "server/storage/deleted_files.h"
-#include "server/ports/diagnosis.h"
-#include "server/storage/disk_space_wait.h"
 #include "server/peers/identity_guard.h"
-#include "server/settings/node_settings.h"
 #include "server/peers/peer_finder.h"
+#include "server/ports/diagnosis.h"
 #include "server/ports/profiles.h"
+#include "server/security/certificate_watch.h"
 #include "server/security/secrets.h"
 #include "server/server_threads.h"
+#include "server/settings/node_settings.h"
+#include "server/storage/data_encryption.h"
+#include "server/storage/deleted_files.h"
+#include "server/storage/disk_space_wait.h"
 #include "store/liveness/lease_guard.h"
 #include "transport/h2/h2_channel.h"
 #include "transport/h2/listen_address.h"
 
-namespace rutile::cmd {
+namespace rutile::server {
 namespace {
 
 constexpr const char* kEngineDirectory = "kv";  // In the data directory.
@@ -307,6 +307,7 @@ Status Server::Parts::Secure(const Process& process) {
   RUTILE_ASSIGN_OR_RETURN(
       settings_,
       NodeSettings::Open({.given = process.given,
+                          .parse = process.parse_settings,
                           .files = files_,
                           .guard = *guard_,
                           .logger = logger_,
@@ -760,4 +761,4 @@ const std::string& Server::name() const { return parts_->name(); }
 const std::string& Server::address() const { return parts_->address(); }
 const std::string& Server::status_address() const { return parts_->status_address(); }
 
-}  // namespace rutile::cmd
+}  // namespace rutile::server

@@ -7,10 +7,10 @@
 #include "base/diagnostics/log.h"
 #include "base/status.h"
 #include "base/time.h"
-#include "node/bootstrap/identity.h"
 #include "server/server_options.h"
+#include "server/settings/settings.h"
 
-namespace rutile::cmd {
+namespace rutile::server {
 
 // A node with everything around it that the machine provides: threads, disk, engine, network.
 // Several may run in one process.
@@ -37,6 +37,7 @@ class Server {
     std::function<std::string()> recent_log = [] { return std::string(); };  // Any thread.
     Logger* audit = nullptr;   // Outlives the server. Null: the node's own.
     GivenSettings given = {};  // What the options came from, beside the cluster's settings.
+    SettingsParser parse_settings = {};  // Required.
   };
 
   // Brings the node up; returns when it listens. `logger` outlives it.
@@ -60,4 +61,4 @@ class Server {
   std::unique_ptr<Parts> parts_;
 };
 
-}  // namespace rutile::cmd
+}  // namespace rutile::server

@@ -8,18 +8,18 @@
 #include "base/diagnostics/log.h"
 #include "base/time.h"
 #include "client/tls_files.h"
-#include "server/settings/gc_life.h"
 #include "codec/api_version.h"
 #include "engine/rocks/rocks_engine.h"
 #include "kv/raw/raw_kv.h"
 #include "rpc/server/guard.h"
 #include "schedule/balance/balancer.h"
 #include "schedule/region/region_splitter.h"
+#include "server/settings/gc_life.h"
 #include "store/options.h"
 #include "txn/memory_locks.h"
 #include "wal/wal.h"
 
-namespace rutile::cmd {
+namespace rutile::server {
 
 // What `rutile serve` was told, checked.
 struct ServerOptions {
@@ -72,6 +72,10 @@ struct GivenSettings {
   Values file = {};  // Flags win.
   // Other nodes have confirmed that the stored `access-control on` is outdated.
   bool is_stored_access_control_stale = false;
+
+  bool Contains(const std::string& name) const {
+    return flags.contains(name) || file.contains(name);
+  }
 };
 
-}  // namespace rutile::cmd
+}  // namespace rutile::server

@@ -5,7 +5,7 @@
 
 #include "env/posix/thread_priority.h"
 
-namespace rutile::cmd {
+namespace rutile::server {
 namespace {
 
 constexpr int kBackgroundNice = 5;
@@ -84,4 +84,4 @@ std::vector<posix::EventLoop*> ServerThreads::client_loops() const {
   return PointersTo<posix::EventLoop>(client_loops_);
 }
 
-}  // namespace rutile::cmd
+}  // namespace rutile::server

@@ -9,7 +9,7 @@
 #include "env/posix/thread_executor.h"
 #include "store/store.h"
 
-namespace rutile::cmd {
+namespace rutile::server {
 
 // The threads of one server. ARCHITECTURE.md says what runs on each and what it may block on.
 //
@@ -57,4 +57,4 @@ class ServerThreads {
   posix::ThreadExecutor operations_{"operator"};
 };
 
-}  // namespace rutile::cmd
+}  // namespace rutile::server

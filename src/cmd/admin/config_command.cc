@@ -11,8 +11,9 @@
 #include "base/printable.h"
 #include "cmd/cluster/node_status.h"
 #include "cmd/commands.h"
-#include "server/settings/settings.h"
+#include "cmd/serve/settings_parser.h"
 #include "proto/rutile/operator.pb.h"
+#include "server/settings/settings.h"
 
 namespace rutile::cmd {
 namespace {
@@ -25,30 +26,30 @@ struct ConfigFlags {
 };
 
 const char* HowItChanges(const std::string& name) {
-  switch (ReachOf(name)) {
-    case SettingReach::kLive: return "live";
-    case SettingReach::kNextStart: return "next start";
-    case SettingReach::kNode: return "per node";
+  switch (server::ReachOf(name)) {
+    case server::SettingReach::kLive: return "live";
+    case server::SettingReach::kNextStart: return "next start";
+    case server::SettingReach::kNode: return "per node";
   }
   RUTILE_UNREACHABLE();
 }
 
 Status Explain(const ConfigFlags& flags) {
   if (flags.name.empty()) {
-    for (const Setting& one : AllSettings()) {
+    for (const server::Setting& one : AllSettings()) {
       std::printf("%-24s %-10s %s\n", one.name.c_str(), HowItChanges(one.name), one.value.c_str());
     }
     return {};
   }
-  RUTILE_ASSIGN_OR_RETURN(const Setting one, FindSetting(flags.name));
+  RUTILE_ASSIGN_OR_RETURN(const server::Setting one, FindSetting(flags.name));
   PrintLine(one.name + ": " + one.description);
   if (!one.value.empty()) PrintLine("default on this machine: " + one.value);
-  const SettingReach reach = ReachOf(one.name);
+  const server::SettingReach reach = server::ReachOf(one.name);
   PrintLine("set it with --" + one.name + ", or in the node's file, and restart the node");
-  if (reach == SettingReach::kNode) return {};
+  if (reach == server::SettingReach::kNode) return {};
   PrintLine("or for all nodes with `rutile config set " + one.name +
             " VALUE`, which takes effect " +
-            (reach == SettingReach::kLive ? "at once" : "at each node's next start"));
+            (reach == server::SettingReach::kLive ? "at once" : "at each node's next start"));
   return {};
 }
 
@@ -92,7 +93,7 @@ void PrintSettings(const std::map<std::string, GetSettingsResponse>& nodes,
 }
 
 Status ShowSettings(const ConfigFlags& flags) {
-  Setting only;
+  server::Setting only;
   if (!flags.name.empty()) {
     RUTILE_ASSIGN_OR_RETURN(only, FindSetting(flags.name));
   }
@@ -127,7 +128,7 @@ Status ChangeAndPrint(ClientSession& session, const ClientFlags& flags,
 // another version knows.
 Status UnsetForCluster(const ConfigFlags& flags) {
   RUTILE_RETURN_IF_ERROR(CheckPrintable("the setting", flags.name));
-  const Result<Setting> known = FindSetting(flags.name);
+  const Result<server::Setting> known = FindSetting(flags.name);
   RUTILE_ASSIGN_OR_RETURN(const auto session, ClientSession::Open(flags.client));
   SetSettingRequest request;
   request.set_name(known.ok() ? known.value().name : flags.name);
@@ -136,8 +137,8 @@ Status UnsetForCluster(const ConfigFlags& flags) {
 }
 
 Status SetForCluster(const ConfigFlags& flags) {
-  RUTILE_ASSIGN_OR_RETURN(const Setting setting, FindSetting(flags.name));
-  RUTILE_RETURN_IF_ERROR(CheckSettingText(setting.name, flags.value));
+  RUTILE_ASSIGN_OR_RETURN(const server::Setting setting, FindSetting(flags.name));
+  RUTILE_RETURN_IF_ERROR(server::CheckSettingText(setting.name, flags.value));
   RUTILE_ASSIGN_OR_RETURN(const auto session, ClientSession::Open(flags.client));
   SetSettingRequest request;
   request.set_name(setting.name);

@@ -6,20 +6,28 @@
 
 #include "base/random.h"
 #include "client/gc/gc_rounds.h"
-#include "server/settings/gc_life.h"
 #include "cmd/client_session.h"
 #include "cmd/commands.h"
 #include "env/posix/posix_clock.h"
 #include "env/posix/thread_executor.h"
+#include "server/settings/gc_life.h"
 
 namespace rutile::cmd {
 namespace {
 
 struct GcFlags {
   ClientFlags client = {};
-  std::int64_t life_ms = kUsualGcLifeMillis;
+  std::int64_t life_ms = server::kUsualGcLifeMillis;
   std::string api_version = "v1";
 };
+
+Status CheckGcLife(const std::string& flag, std::int64_t life_ms) {
+  if (life_ms >= 1000 && life_ms <= server::kMostGcMillis) return {};
+  return Status(Code::kInvalidArgument,
+                flag + " " + std::to_string(life_ms) +
+                    ": 1000 milliseconds to 30 days make sense; transactions that take longer than "
+                    "that have to begin anew");
+}
 
 int Print(const client::GarbageRound& round) {
   const std::string held = round.held_by.empty() ? "" : "; held back by " + round.held_by;

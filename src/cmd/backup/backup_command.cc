@@ -215,7 +215,8 @@ Status RunBackupCommand(const BackupFlags& flags, Status (*action)(BackupJob&)) 
   RUTILE_ASSIGN_OR_RETURN(std::unique_ptr<backup::Storage> storage, OpenStorage(flags));
   std::optional<backup::Cipher> cipher;
   if (!flags.encryption_key_file.empty()) {
-    RUTILE_ASSIGN_OR_RETURN(crypto::MasterKeys keys, ReadMasterKeys(flags.encryption_key_file));
+    RUTILE_ASSIGN_OR_RETURN(crypto::MasterKeys keys,
+                            server::ReadMasterKeys(flags.encryption_key_file));
     cipher.emplace(std::move(keys));
   }
   backup::Repository repository(std::move(storage), std::move(cipher));

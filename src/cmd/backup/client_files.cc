@@ -25,7 +25,8 @@ Result<bool> ClientFiles::ReloadIfChanged(
   if (contents == in_use_) return false;
   client::ClientOptions options = flags_.ToOptions();
   if (CanBeReread(flags_.token_file)) {
-    RUTILE_ASSIGN_OR_RETURN(const std::vector<std::string> tokens, ReadSecrets(flags_.token_file));
+    RUTILE_ASSIGN_OR_RETURN(const std::vector<std::string> tokens,
+                            server::ReadSecrets(flags_.token_file));
     options.token = tokens.front();
   }
   RUTILE_RETURN_IF_ERROR(reconnect(options));
@@ -37,7 +38,7 @@ std::vector<std::string> ClientFiles::ReadAll() const {
   std::vector<std::string> contents;
   for (const std::string& path :
        {flags_.tls.ca, flags_.tls.cert, flags_.tls.key, flags_.token_file}) {
-    const Result<std::string> bytes = CanBeReread(path) ? ReadFile(path) : std::string();
+    const Result<std::string> bytes = CanBeReread(path) ? posix::ReadFile(path) : std::string();
     contents.push_back(bytes.ok() ? bytes.value() : "");
   }
   return contents;

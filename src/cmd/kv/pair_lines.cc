@@ -5,8 +5,9 @@
 
 namespace rutile::cmd {
 
-TextLines::LoneCr LoneCrOf(TextFormat format) {
-  return format == TextFormat::kText ? TextLines::LoneCr::kIsAnError : TextLines::LoneCr::kEndsLine;
+posix::TextLines::LoneCr LoneCrOf(TextFormat format) {
+  return format == TextFormat::kText ? posix::TextLines::LoneCr::kIsAnError
+                                     : posix::TextLines::LoneCr::kEndsLine;
 }
 
 Result<std::unique_ptr<PairLines>> PairLines::Open(const std::string& path, TextFormat format,
@@ -14,7 +15,7 @@ Result<std::unique_ptr<PairLines>> PairLines::Open(const std::string& path, Text
   if (has_ttl && format == TextFormat::kText) {
     return Status(Code::kInvalidArgument, "--ttl: with --format escaped or hex");
   }
-  RUTILE_ASSIGN_OR_RETURN(auto lines, TextLines::Open(path, LoneCrOf(format)));
+  RUTILE_ASSIGN_OR_RETURN(auto lines, posix::TextLines::Open(path, LoneCrOf(format)));
   return std::unique_ptr<PairLines>(new PairLines(std::move(lines), format, has_ttl));
 }
 
@@ -98,7 +99,8 @@ bool IsExactAsText(std::string_view key, std::string_view value) {
   if (value.find('\n') != std::string_view::npos || value.ends_with('\r')) return false;
   // Of a first line that would be an error.
   const bool may_be_utf16 = key.substr(0, 2).find('\0') != std::string_view::npos;
-  if (may_be_utf16 && LooksLikeUtf16(std::string(key) + "\t" + std::string(value))) return false;
+  if (may_be_utf16 && posix::LooksLikeUtf16(std::string(key) + "\t" + std::string(value)))
+    return false;
   return std::none_of(std::begin(kMarks), std::end(kMarks),
                       [&](std::string_view mark) { return key.starts_with(mark); });
 }

@@ -8,8 +8,8 @@
 #include <utility>
 
 #include "base/status.h"
-#include "env/posix/text_lines.h"
 #include "cmd/text.h"
+#include "env/posix/text_lines.h"
 
 namespace rutile::cmd {
 
@@ -38,7 +38,7 @@ class PairLines {
   bool Rewind() { return lines_->Rewind(); }
 
  private:
-  PairLines(std::unique_ptr<TextLines> lines, TextFormat format, bool has_ttl)
+  PairLines(std::unique_ptr<posix::TextLines> lines, TextFormat format, bool has_ttl)
       : lines_(std::move(lines)), format_(format), has_ttl_(has_ttl) {}
   Status Refuse(const std::string& why) const;
   // Key and value of a line, as they stand there.
@@ -47,13 +47,13 @@ class PairLines {
   Result<std::uint64_t> TakeTtl(std::string_view* value) const;
   Status CheckNoTtl(std::string_view value) const;
 
-  const std::unique_ptr<TextLines> lines_;
+  const std::unique_ptr<posix::TextLines> lines_;
   const TextFormat format_;
   const bool has_ttl_;
 };
 
 // What a CR before a line end is, in a text of keys and values of this format.
-TextLines::LoneCr LoneCrOf(TextFormat format);
+posix::TextLines::LoneCr LoneCrOf(TextFormat format);
 
 // Whether PairLines reads this pair back from a line of kText.
 bool IsExactAsText(std::string_view key, std::string_view value);

@@ -20,8 +20,8 @@
 #include "cmd/kv/lock_waits.h"
 #include "cmd/kv/pair_lines.h"
 #include "cmd/kv/shell_history.h"
-#include "env/posix/text_lines.h"
 #include "cmd/text.h"
+#include "env/posix/text_lines.h"
 
 namespace rutile::cmd {
 namespace {
@@ -251,7 +251,7 @@ const char* PromptOf(const Shell& shell) {
 }
 
 // Finds what cannot be read before anything is carried out, where the text can be read twice.
-Status CheckLines(TextLines& lines) {
+Status CheckLines(posix::TextLines& lines) {
   if (!lines.Rewind()) return {};
   while (true) {
     RUTILE_ASSIGN_OR_RETURN(const std::optional<std::string> line, lines.Next());
@@ -265,7 +265,7 @@ Status CheckLines(TextLines& lines) {
 // with it.
 int RunLines(Shell& shell, TextFormat format) {
   const bool is_terminal = ::isatty(STDIN_FILENO) != 0;
-  const auto lines = TextLines::Open("-", LoneCrOf(format));
+  const auto lines = posix::TextLines::Open("-", LoneCrOf(format));
   const Status status = lines.ok() ? CheckLines(*lines.value()) : lines.status();
   if (!status.ok()) return Fail(status);
   while (true) {

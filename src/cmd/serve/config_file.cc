@@ -22,7 +22,7 @@ std::optional<std::string> AsText(const toml::node& node) {
 }  // namespace
 
 Status ApplyConfigFile(const std::string& path, CLI::App& command) {
-  const Result<std::string> contents = ReadText(path);
+  const Result<std::string> contents = posix::ReadText(path);
   if (!contents.ok()) return contents.status();
   std::string mistakes;
   const auto mistake = [&](const toml::source_region& where, const std::string& what) {

@@ -12,20 +12,22 @@
 
 #include "base/host_port.h"
 #include "base/printable.h"
+#include "base/version.h"
 #include "cmd/commands.h"
 #include "cmd/serve/config_file.h"
 #include "cmd/serve/serve_flags.h"
+#include "cmd/serve/settings_parser.h"
+#include "cmd/serve/stale_access_control.h"
 #include "cmd/serve/stderr_log.h"
 #include "env/posix/posix_clock.h"
 #include "env/posix/posix_files.h"
 #include "server/bootstrap/directory_check.h"
 #include "server/bootstrap/loopback_check.h"
 #include "server/bootstrap/node_names.h"
-#include "cmd/serve/stale_access_control.h"
-#include "server/storage/data_encryption.h"
-#include "server/settings/node_settings.h"
 #include "server/security/secrets.h"
 #include "server/server.h"
+#include "server/settings/node_settings.h"
+#include "server/storage/data_encryption.h"
 #include "transport/h2/certificate.h"
 #include "transport/h2/tls.h"
 
@@ -42,7 +44,7 @@ struct ServeCommand {
 };
 
 // Whoever dials this node must be able to trust it. What heals by itself is only told.
-Status CheckOwnCertificate(const ServerOptions& server, bool is_strict) {
+Status CheckOwnCertificate(const server::ServerOptions& server, bool is_strict) {
   if (server.tls.cert.empty() || server.advertise.empty()) return {};
   RUTILE_ASSIGN_OR_RETURN(const HostPort dialled, ParseHostPort(server.advertise));
   Status status =
@@ -55,26 +57,28 @@ Status CheckOwnCertificate(const ServerOptions& server, bool is_strict) {
   return {};
 }
 
-Status CheckFiles(const ServerOptions& server, bool is_strict) {
+Status CheckFiles(const server::ServerOptions& server, bool is_strict) {
   if (!server.tls.empty()) {
     RUTILE_RETURN_IF_ERROR(
         transport::TlsContext::Load(server.tls, transport::TlsContext::Side::kServer).status());
   }
-  RUTILE_RETURN_IF_ERROR(ReadSecrets(server.secret_file).status().WithContext("--secret-file"));
+  RUTILE_RETURN_IF_ERROR(
+      server::ReadSecrets(server.secret_file).status().WithContext("--secret-file"));
   if (!server.encryption_key_file.empty()) {
-    RUTILE_RETURN_IF_ERROR(ReadMasterKeys(server.encryption_key_file).status());
+    RUTILE_RETURN_IF_ERROR(server::ReadMasterKeys(server.encryption_key_file).status());
   }
   return CheckOwnCertificate(server, is_strict);
 }
 
 // Reports what a start would refuse or warn about, without changing the data directory.
-Status PreviewStart(FileSystem& files, const ServerOptions& options) {
+Status PreviewStart(FileSystem& files, const server::ServerOptions& options) {
   if (files.Exists(crypto::Keyring::kFileName)) {
-    RUTILE_RETURN_IF_ERROR(DataEncryption::Open(files, options.encryption_key_file).status());
+    RUTILE_RETURN_IF_ERROR(
+        server::DataEncryption::Open(files, options.encryption_key_file).status());
   }
   for (const std::optional<Problem>& problem :
-       {FindLoopbackProblem(options),
-        FindKeyFileExposure(options.name, options.encryption_key_file)}) {
+       {server::FindLoopbackProblem(options),
+        server::FindKeyFileExposure(options.name, options.encryption_key_file)}) {
     if (!problem) continue;
     std::fprintf(stderr, "warning: %s; %s\n", problem->what.c_str(), problem->action.c_str());
   }
@@ -92,7 +96,7 @@ sigset_t BlockSignals() {
 }
 
 // What the server asks of this process.
-Server::Process ProcessOf(StderrLog& log, const sigset_t& signals) {
+server::Server::Process ProcessOf(StderrLog& log, const sigset_t& signals) {
   return {.on_failure =
               [&log](const Status& status) {
                 // Nothing may be written any more, so nothing is torn down: what is on disk is what
@@ -129,15 +133,15 @@ int Say(const std::string& line) {
   return status.ok() ? kExitOk : Fail(status);
 }
 
-int Restore(const ServerOptions& server) {
-  const Result<node::Identity> identity = RestoreIdentity(server);
+int Restore(const server::ServerOptions& server) {
+  const Result<node::Identity> identity = server::RestoreIdentity(server);
   if (!identity.ok()) return Fail(identity.status());
   return Say(server.data + "/IDENTITY is written: node " + identity.value().name + ", store " +
              ToString(identity.value().store) + "; the node can be started");
 }
 
-int AcceptCopy(const ServerOptions& server) {
-  const Result<node::Identity> identity = AcceptStaleCopy(server);
+int AcceptCopy(const server::ServerOptions& server) {
+  const Result<node::Identity> identity = server::AcceptStaleCopy(server);
   if (!identity.ok()) return Fail(identity.status());
   return Say(server.data + " now counts as the latest directory of node " + identity.value().name +
              ", although it may lack acknowledged writes");
@@ -151,7 +155,7 @@ void PrintListening(const std::string& name, const std::string& address,
   std::fflush(stdout);
 }
 
-int RunNode(const ServerOptions& options, const GivenSettings& given) {
+int RunNode(const server::ServerOptions& options, const server::GivenSettings& given) {
   using OpenFile = std::unique_ptr<std::FILE, int (*)(std::FILE*)>;
   const bool has_audit_file = !options.audit_log.empty();
   const OpenFile audit_file(has_audit_file ? std::fopen(options.audit_log.c_str(), "ae") : nullptr,
@@ -167,9 +171,10 @@ int RunNode(const ServerOptions& options, const GivenSettings& given) {
   std::optional<StderrLog> audit_log;
   if (has_audit_file) audit_log.emplace(clock, audit_file.get());
   Logger audit(audit_log ? *audit_log : log, LogLevel::kInfo);  // Whatever the level of the other.
-  Server::Process process = ProcessOf(log, signals);
+  server::Server::Process process = ProcessOf(log, signals);
   process.audit = &audit;
   process.given = given;
+  process.parse_settings = ParseSettings;
   // Scripts wait for this line before they start the next founder, so one that waits prints it too.
   bool has_printed = false;
   process.on_waiting = [&] {
@@ -181,7 +186,7 @@ int RunNode(const ServerOptions& options, const GivenSettings& given) {
     was_stopped = !pause(time);
     return !was_stopped;
   };
-  Result<std::unique_ptr<Server>> server = Server::Start(options, logger, process);
+  Result<std::unique_ptr<server::Server>> server = server::Server::Start(options, logger, process);
   if (!server.ok()) {
     log.Flush();
     if (has_printed && was_stopped) return kExitOk;
@@ -204,22 +209,23 @@ int RunNode(const ServerOptions& options, const GivenSettings& given) {
 
 // Flags, the file, and what the node has last heard of the cluster's settings.
 int Serve(ServeCommand* serve, CLI::App& command) {
-  GivenSettings given{.flags = SettingsGivenTo(command)};
+  server::GivenSettings given{.flags = SettingsGivenTo(command)};
   if (!serve->config.empty()) {
     if (Status status = ApplyConfigFile(serve->config, command); !status.ok()) return Fail(status);
     given.file = SettingsGivenTo(command);
   }
   posix::PosixFileSystem files(serve->settings.server.data);
-  const Result<placement::Settings> heard = LoadClusterSettings(files);
+  const Result<placement::Settings> heard = server::LoadClusterSettings(files);
   if (!heard.ok()) return Fail(heard.status());
   given.is_stored_access_control_stale =
-      LacksSecretForStoredAccessControl(given, heard.value()) &&
+      server::LacksSecretForStoredAccessControl(given, heard.value()) &&
       ClusterHasDisabledAccessControl(files, serve->settings.server.tls);
-  const Result<ResolvedSettings> resolved = Resolve(given, heard.value());
+  const Result<server::ResolvedSettings> resolved =
+      server::Resolve(ParseSettings, given, heard.value());
   if (!resolved.ok()) return Fail(resolved.status());
-  ServerOptions options = resolved.value().server;
+  server::ServerOptions options = resolved.value().server;
   options.allow_unencrypted = serve->allow_unencrypted;
-  if (const Status names = CheckNodeNames(options); !names.ok()) {
+  if (const Status names = server::CheckNodeNames(options); !names.ok()) {
     // A node that an earlier release created with such a text must still start.
     const bool is_new = node::LoadIdentity(files).status().code() == Code::kNotFound;
     if (is_new && !serve->restore_identity) return Fail(names);

@@ -6,10 +6,10 @@
 #include <map>
 
 #include "base/host_port.h"
-#include "server/settings/setting_range.h"
 #include "env/posix/cpu_limit.h"
 #include "env/posix/memory_limit.h"
 #include "server/bootstrap/own_cluster.h"
+#include "server/settings/setting_range.h"
 
 namespace rutile::cmd {
 namespace {
@@ -68,7 +68,7 @@ Status CheckAdvertised(const std::string& flag, const std::string& address) {
 }
 
 // What clients and peers are told to dial must be something that they can.
-Status CompleteAddresses(const node::ClusterSpec* cluster, ServerOptions* server) {
+Status CompleteAddresses(const node::ClusterSpec* cluster, server::ServerOptions* server) {
   if (!server->advertise.empty()) {
     RUTILE_RETURN_IF_ERROR(CheckAddress("--advertise", server->advertise));
     RUTILE_RETURN_IF_ERROR(CheckAdvertised("--advertise", server->advertise));
@@ -101,14 +101,14 @@ Status CompleteAddresses(const node::ClusterSpec* cluster, ServerOptions* server
 }
 
 // One port cannot serve both.
-Status CheckPorts(const ServerOptions& server) {
+Status CheckPorts(const server::ServerOptions& server) {
   if (server.listen.empty() || server.listen != server.status_listen) return {};
   return Status(Code::kInvalidArgument, "--status-listen " + server.status_listen +
                                             ": --listen has this address; give another port");
 }
 
 Status SetWatchfulness(ServeFlags* flags) {
-  ServerOptions& server = flags->server;
+  server::ServerOptions& server = flags->server;
   RUTILE_ASSIGN_OR_RETURN(server.log_level, ParseLevel(flags->log_level));
   server.slow_request = Milliseconds(flags->slow_request_ms);
   const std::map<std::string, rpc::AccessControl> modes = {{"off", rpc::AccessControl::kOff},
@@ -129,7 +129,7 @@ Status SetWatchfulness(ServeFlags* flags) {
 // quarter at most for the log, a fifth at most for writes that are not in files yet (six buffers).
 // Queries may take another quarter.
 // The rest is for connections, and for the system, which keeps files in memory, too.
-void FitMemory(std::uint64_t memory, ServerOptions* server) {
+void FitMemory(std::uint64_t memory, server::ServerOptions* server) {
   server->block_cache_bytes = memory / 4;
   server->query_memory_bytes = memory / 4;
   server->write_buffer_bytes = std::min(server->write_buffer_bytes, memory / 32);
@@ -145,7 +145,7 @@ CLI::Option* AddLive(CLI::App* serve, const char* name, Live<T>* setting, const 
       ->default_str(std::to_string(setting->get()));
 }
 
-void AddLimits(CLI::App* serve, ServerOptions* server) {
+void AddLimits(CLI::App* serve, server::ServerOptions* server) {
   FitMemory(posix::MemoryLimit(), server);
   serve
       ->add_option("--block-cache-bytes", server->block_cache_bytes,
@@ -223,7 +223,7 @@ void AddTlsOptions(CLI::App& serve, client::TlsFiles& tls) {
 }
 
 void AddClusterOptions(CLI::App& serve, ServeFlags& flags) {
-  ServerOptions& server = flags.server;
+  server::ServerOptions& server = flags.server;
   serve.add_option("--cluster", server.cluster,
                    "All nodes of the cluster: name=host:port,... (default: this node alone)");
   serve.add_option("--join", server.join,
@@ -277,7 +277,7 @@ void AddSecurityOptions(CLI::App& serve, ServeFlags& flags) {
                    "file rotates the key");
 }
 
-void AddExperiments(CLI::App* serve, ServerOptions& server) {
+void AddExperiments(CLI::App* serve, server::ServerOptions& server) {
   serve
       ->add_option(
           "--quiet-groups", server.replica.quiet_groups,
@@ -313,7 +313,7 @@ void AddExperiments(CLI::App* serve, ServerOptions& server) {
 void AddRangesToHelp(CLI::App* serve) {
   const std::uint64_t memory = posix::MemoryLimit();
   for (CLI::Option* option : serve->get_options()) {
-    if (const auto range = FindSettingRange(option->get_single_name(), memory)) {
+    if (const auto range = server::FindSettingRange(option->get_single_name(), memory)) {
       option->description(option->get_description() + ". Range: " + range->ToString());
     }
   }
@@ -324,7 +324,7 @@ void AddRangesToHelp(CLI::App* serve) {
 void AddSettings(CLI::App* serve, ServeFlags* flags) {
   flags->server.name = "n1";
   flags->server.data = "rutile-data";
-  ServerOptions& server = flags->server;
+  server::ServerOptions& server = flags->server;
   flags->name =
       serve->add_option("--name", server.name, "Name of this node")->capture_default_str();
   serve->add_option("--listen", server.listen,
@@ -378,7 +378,7 @@ Status Complete(ServeFlags* flags) {
   flags->server.replica.late_log = Milliseconds(flags->late_log_ms);
   flags->server.replace_after = Seconds(flags->replace_after_seconds);
   flags->server.merge_after = Seconds(flags->merge_after_seconds);
-  ServerOptions& server = flags->server;
+  server::ServerOptions& server = flags->server;
   server.gc_interval = Milliseconds(flags->gc_interval_ms);
   server.gc_life = Milliseconds(flags->gc_life_ms);
   if (flags->log_memory->empty()) {
@@ -397,7 +397,7 @@ Status Complete(ServeFlags* flags) {
         "--join: with --cluster a new cluster begins; a node that joins one needs no list");
   }
   RUTILE_RETURN_IF_ERROR(CheckAddress("--join", server.join));
-  if (!server.join.empty() || (server.cluster.empty() && RemembersOthers(server.data))) {
+  if (!server.join.empty() || (server.cluster.empty() && server::RemembersOthers(server.data))) {
     if (flags->name->empty()) server.name.clear();
     if (server.advertise.empty()) return {};
     RUTILE_RETURN_IF_ERROR(CheckAddress("--advertise", server.advertise));

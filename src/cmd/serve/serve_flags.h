@@ -18,7 +18,7 @@ inline constexpr const char* kExperiments = "For experiments";
 
 // The settings of a node as they are written.
 struct ServeFlags {
-  ServerOptions server = {};
+  server::ServerOptions server = {};
   std::string log_level = "info";
   std::string access_control = "off";
   std::uint32_t slow_request_ms = 1000;
@@ -27,7 +27,7 @@ struct ServeFlags {
   std::uint32_t replace_after_seconds = 600;
   std::uint32_t merge_after_seconds = 3600;
   std::int64_t gc_interval_ms = 600'000;
-  std::int64_t gc_life_ms = kUsualGcLifeMillis;
+  std::int64_t gc_life_ms = server::kUsualGcLifeMillis;
   std::string api_version = "v1";
   const CLI::Option* log_memory = nullptr;
   const CLI::Option* name = nullptr;

@@ -8,10 +8,10 @@
 #include <vector>
 
 #include "cmd/commands.h"
-#include "env/posix/read_file.h"
 #include "cmd/sim/sim_run.h"
 #include "cmd/sim/sim_scenarios.h"
 #include "env/posix/posix_clock.h"
+#include "env/posix/read_file.h"
 #include "sim/trace/trace_checker.h"
 
 namespace rutile::cmd {
@@ -63,7 +63,7 @@ Status ParseSeeds(const std::string& text, ManySeeds* many) {
 
 // One seed a line; what follows a '#' is for people.
 Result<std::vector<std::uint64_t>> ReadSeeds(const std::string& path) {
-  RUTILE_ASSIGN_OR_RETURN(const std::string text, ReadText(path));
+  RUTILE_ASSIGN_OR_RETURN(const std::string text, posix::ReadText(path));
   std::vector<std::uint64_t> seeds;
   std::size_t number = 0;
   for (std::size_t begin = 0; begin < text.size();) {
@@ -140,7 +140,7 @@ Result<int> RunSeed(const SimFlags& flags, const SimSettings& settings) {
 }
 
 Result<int> RunScript(const SimFlags& flags, const SimSettings& settings) {
-  RUTILE_ASSIGN_OR_RETURN(const std::string text, ReadText(flags.script));
+  RUTILE_ASSIGN_OR_RETURN(const std::string text, posix::ReadText(flags.script));
   RUTILE_ASSIGN_OR_RETURN(sim::RunFile run, sim::ParseRunFile(text, flags.script));
   run.settings.insert(run.settings.end(), settings.begin(), settings.end());
   RUTILE_ASSIGN_OR_RETURN(auto options, sim::DrawOptionsWith(run.seed, run.settings));
@@ -172,7 +172,7 @@ Result<int> RunSeeds(const SimFlags& flags, const SimSettings& settings) {
 
 // Says whether a trace is a run of Raft, and if not, from which line on.
 Result<int> CheckTraceFile(const std::string& path) {
-  RUTILE_ASSIGN_OR_RETURN(const std::string text, ReadText(path));
+  RUTILE_ASSIGN_OR_RETURN(const std::string text, posix::ReadText(path));
   RUTILE_ASSIGN_OR_RETURN(const std::uint64_t events, sim::CheckTrace(text, path));
   std::printf("%s: %llu events, a run of Raft\n", path.c_str(),
               static_cast<unsigned long long>(events));

@@ -7,8 +7,8 @@
 
 #include "base/status.h"
 #include "cmd/commands.h"
-#include "env/posix/read_file.h"
 #include "cmd/sim/sim_run.h"
+#include "env/posix/read_file.h"
 #include "sim/report/page.h"
 #include "sim/report/timeline_svg.h"
 #include "sim/scenario/scenario_run.h"
@@ -46,7 +46,7 @@ int ForEach(const std::vector<std::string>& paths,
     const Result<std::vector<fs::path>> files = FilesAt(path);
     if (!files.ok()) return Fail(files.status());
     for (const fs::path& file : files.value()) {
-      const Result<std::string> text = ReadText(file);
+      const Result<std::string> text = posix::ReadText(file);
       if (!text.ok()) return Fail(text.status());
       code = std::max(code, use(file, text.value()));
     }

@@ -110,7 +110,7 @@ Result<StoppedNode> StoppedNode::Open(const WalFlags& flags,
   }
   RUTILE_ASSIGN_OR_RETURN(node.lock, node.files->Lock("LOCK"));
   RUTILE_ASSIGN_OR_RETURN(node.encryption,
-                          DataEncryption::Open(*node.disk, flags.encryption_key_file));
+                          server::DataEncryption::Open(*node.disk, flags.encryption_key_file));
   if (node.encryption != nullptr) node.files = &node.encryption->files();
   const Result<node::Identity> identity = node::LoadIdentity(*node.files);
   for (std::size_t i = 0;; ++i) {

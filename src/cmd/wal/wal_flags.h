@@ -31,8 +31,8 @@ struct WalFlags {
 // The data directory of a node that does not run, kept from running while this lives.
 struct StoppedNode {
   std::unique_ptr<posix::PosixFileSystem> disk = {};
-  std::unique_ptr<DataEncryption> encryption = {};  // Null: it has none.
-  FileSystem* files = nullptr;                      // One of the two.
+  std::unique_ptr<server::DataEncryption> encryption = {};  // Null: it has none.
+  FileSystem* files = nullptr;                              // One of the two.
   std::unique_ptr<DirectoryLock> lock = {};
   // Of the streams of its log, below the data directory: those that it has on record, or where the
   // record cannot be read those that are there.

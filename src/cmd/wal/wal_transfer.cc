@@ -2,8 +2,8 @@
 #include <string>
 
 #include "cmd/commands.h"
-#include "env/posix/read_file.h"
 #include "cmd/wal/wal_flags.h"
+#include "env/posix/read_file.h"
 #include "wal/log_streams.h"
 #include "wal/region_copy.h"
 
@@ -50,7 +50,7 @@ Status Import(const WalFlags& flags, wal::RegionCopy* copy) {
                   "nothing was changed; who has read the warning and wants it all the same gives "
                   "--i-accept-data-loss");
   }
-  RUTILE_ASSIGN_OR_RETURN(const std::string bytes, ReadFile(flags.in));
+  RUTILE_ASSIGN_OR_RETURN(const std::string bytes, posix::ReadFile(flags.in));
   Result<wal::RegionCopy> read = wal::DecodeRegionCopy(bytes);
   if (!read.ok()) return Status(read.status()).WithContext("--in " + flags.in);
   *copy = std::move(read).value();

@@ -9,7 +9,7 @@
 
 #include "env/posix/text_lines.h"
 
-namespace rutile::cmd {
+namespace rutile::posix {
 
 Result<std::string> ReadFile(const std::string& path) {
   const std::unique_ptr<std::FILE, int (*)(std::FILE*)> file(std::fopen(path.c_str(), "rb"),
@@ -38,4 +38,4 @@ Result<std::string> ReadText(const std::string& path) {
   }
 }
 
-}  // namespace rutile::cmd
+}  // namespace rutile::posix

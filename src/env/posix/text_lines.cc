@@ -7,7 +7,7 @@
 #include <cstring>
 #include <utility>
 
-namespace rutile::cmd {
+namespace rutile::posix {
 namespace {
 
 // More than any line with a pair has: what is longer is no text of lines.
@@ -188,4 +188,4 @@ Result<std::optional<std::string>> TextLines::Next() {
   return std::optional<std::string>(std::move(line));
 }
 
-}  // namespace rutile::cmd
+}  // namespace rutile::posix

@@ -9,7 +9,7 @@
 
 #include "base/status.h"
 
-namespace rutile::cmd {
+namespace rutile::posix {
 
 // Whether every second byte is zero, as an editor without a mark makes of letters in UTF-16.
 bool LooksLikeUtf16(std::string_view line);
@@ -67,4 +67,4 @@ class TextLines {
   std::uint64_t number_ = 0;
 };
 
-}  // namespace rutile::cmd
+}  // namespace rutile::posix

@@ -11,14 +11,14 @@
 
 #include "env/posix/read_file.h"
 
-namespace rutile::cmd {
+namespace rutile::posix {
 namespace {
 
-using testing::ElementsAre;
-using testing::HasSubstr;
+using ::testing::ElementsAre;
+using ::testing::HasSubstr;
 using LoneCr = TextLines::LoneCr;
 
-class TextLinesTest : public testing::Test {
+class TextLinesTest : public ::testing::Test {
  protected:
   TextLinesTest() { ::close(::mkstemp(path_)); }
   ~TextLinesTest() override { ::unlink(path_); }
@@ -124,4 +124,4 @@ TEST_F(TextLinesTest, TextsAreReadWhole) {
 }
 
 }  // namespace
-}  // namespace rutile::cmd
+}  // namespace rutile::posix

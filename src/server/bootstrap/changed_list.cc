@@ -4,7 +4,7 @@
 
 #include "codec/crc64.h"
 
-namespace rutile::cmd {
+namespace rutile::server {
 namespace {
 
 // Missing if the node never had a token, or was last started by an earlier release.
@@ -43,4 +43,4 @@ Status SaveClusterToken(FileSystem& files, const ServerOptions& options) {
   return WriteFileAtomically(files, ".", kClusterTokenFile, checksum);
 }
 
-}  // namespace rutile::cmd
+}  // namespace rutile::server

@@ -8,7 +8,7 @@
 #include "server/server_options.h"
 
 // A node may restart with another --cluster list than the one that it was founded with.
-namespace rutile::cmd {
+namespace rutile::server {
 
 // Returns whether `listed` describes the directory's own cluster after nodes have moved, joined or
 // been replaced: it has this node and another known one, and --cluster-token is unchanged.
@@ -19,4 +19,4 @@ bool ListsKnownCluster(FileSystem& files, const node::ClusterSpec& listed,
 // Records a checksum of the token with which --cluster was accepted.
 Status SaveClusterToken(FileSystem& files, const ServerOptions& options);
 
-}  // namespace rutile::cmd
+}  // namespace rutile::server

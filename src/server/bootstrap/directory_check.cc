@@ -12,7 +12,7 @@
 #include "node/bootstrap/run_registry.h"
 #include "server/bootstrap/identify_client.h"
 
-namespace rutile::cmd {
+namespace rutile::server {
 namespace {
 
 constexpr std::size_t kMaxWitnesses = 32;
@@ -171,4 +171,4 @@ Result<node::Identity> AcceptStaleCopy(const ServerOptions& options) {
   return identity;
 }
 
-}  // namespace rutile::cmd
+}  // namespace rutile::server

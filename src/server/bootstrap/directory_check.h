@@ -7,7 +7,7 @@
 #include "server/bootstrap/own_cluster.h"
 #include "server/server_options.h"
 
-namespace rutile::cmd {
+namespace rutile::server {
 
 // Checks that the data directory is the only and the latest copy of its store, before the node
 // takes part in the cluster or tells it a new address. Fails with kFailedPrecondition, and the
@@ -25,4 +25,4 @@ Result<node::Identity> RestoreIdentity(const ServerOptions& options);
 // Makes the other nodes accept a stale copy, and makes it accept theirs (--accept-stale-copy).
 Result<node::Identity> AcceptStaleCopy(const ServerOptions& options);
 
-}  // namespace rutile::cmd
+}  // namespace rutile::server

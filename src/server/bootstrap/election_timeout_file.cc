@@ -5,7 +5,7 @@
 #include <string>
 #include <thread>
 
-namespace rutile::cmd {
+namespace rutile::server {
 namespace {
 
 constexpr char kElectionTimeoutFile[] = "ELECTION_TIMEOUT";
@@ -48,4 +48,4 @@ Status SaveElectionTimeout(FileSystem& files, Duration timeout) {
                              std::to_string(ToMilliseconds(timeout)) + "\n");
 }
 
-}  // namespace rutile::cmd
+}  // namespace rutile::server

@@ -9,7 +9,7 @@
 
 // The file ELECTION_TIMEOUT holds the election timeout of the node's last process, in decimal
 // milliseconds. A missing file stands for the default, and an unreadable one for the maximum.
-namespace rutile::cmd {
+namespace rutile::server {
 
 // Blocks for as long as the recorded timeout exceeds `timeout`. A starting node refuses votes only
 // according to its own timeout, but leases may still rely on the longer promises of its previous
@@ -20,4 +20,4 @@ Status AwaitEarlierPromises(FileSystem& files, Duration timeout, const Clock& cl
 // Records `timeout`. Call it after AwaitEarlierPromises() and before the node takes messages.
 Status SaveElectionTimeout(FileSystem& files, Duration timeout);
 
-}  // namespace rutile::cmd
+}  // namespace rutile::server

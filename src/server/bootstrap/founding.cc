@@ -17,7 +17,7 @@
 #include "rpc/server/waiting_server.h"
 #include "server/bootstrap/identify_client.h"
 
-namespace rutile::cmd {
+namespace rutile::server {
 namespace {
 
 using node::FoundingStep;
@@ -424,4 +424,4 @@ Status RecallFounding(const ClusterFinder& finder, const node::Identity& identit
   return {};
 }
 
-}  // namespace rutile::cmd
+}  // namespace rutile::server

@@ -7,7 +7,7 @@
 #include "server/bootstrap/own_cluster.h"
 #include "server/server_options.h"
 
-namespace rutile::cmd {
+namespace rutile::server {
 
 // Finds or founds the cluster of a node that has an empty data directory and is listed in `spec`.
 // It runs node::Founder over the network, and blocks until that has decided.
@@ -22,4 +22,4 @@ Result<std::string> FoundCluster(const ClusterFinder& finder, const ServerOption
 Status RecallFounding(const ClusterFinder& finder, const node::Identity& identity,
                       node::ClusterSpec* spec);
 
-}  // namespace rutile::cmd
+}  // namespace rutile::server

@@ -8,7 +8,7 @@
 #include "store/admin/split.h"
 #include "store/region/region.h"
 
-namespace rutile::cmd {
+namespace rutile::server {
 namespace {
 
 constexpr Duration kIdentifyTimeout = Seconds(2);
@@ -118,4 +118,4 @@ std::map<std::string, Result<IdentifyResponse>> IdentifyClient::AskOnce(
   return answers;
 }
 
-}  // namespace rutile::cmd
+}  // namespace rutile::server

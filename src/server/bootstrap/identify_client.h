@@ -14,7 +14,7 @@
 #include "node/bootstrap/founder.h"
 #include "proto/rutile/node.pb.h"
 
-namespace rutile::cmd {
+namespace rutile::server {
 
 inline constexpr char kIdentifyMethod[] = "/rutile.Node/Identify";
 
@@ -52,4 +52,4 @@ class IdentifyClient {
   std::map<std::string, Connection> connections_;
 };
 
-}  // namespace rutile::cmd
+}  // namespace rutile::server

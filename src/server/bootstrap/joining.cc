@@ -16,7 +16,7 @@
 #include "server/bootstrap/own_address.h"
 #include "transport/h2/listen_address.h"
 
-namespace rutile::cmd {
+namespace rutile::server {
 namespace {
 
 constexpr const char* kJoinMethod = "/rutile.Node/Join";
@@ -310,4 +310,4 @@ Status RemovedNodeError(const node::Identity& identity) {
                     "again, give an empty --data or delete this one");
 }
 
-}  // namespace rutile::cmd
+}  // namespace rutile::server

@@ -9,7 +9,7 @@
 #include "rpc/server/waiting_server.h"
 #include "server/bootstrap/own_cluster.h"
 
-namespace rutile::cmd {
+namespace rutile::server {
 
 // Takes a node into the cluster that `options->join` belongs to. If a store there has the node's
 // name or address and its process is gone, the node replaces it; see
@@ -57,4 +57,4 @@ Status CheckIsWanted(const ClusterFinder& finder, const OwnCluster& own,
 // Returns the error for starting the directory of a node that was removed.
 Status RemovedNodeError(const node::Identity& identity);
 
-}  // namespace rutile::cmd
+}  // namespace rutile::server

@@ -10,7 +10,7 @@
 #include "node/bootstrap/known_nodes.h"
 #include "transport/h2/listen_address.h"
 
-namespace rutile::cmd {
+namespace rutile::server {
 namespace {
 
 enum class UnknownNames { kAreRemote, kAreIgnored };
@@ -115,4 +115,4 @@ Status CheckJoinIsRoutable(const ServerOptions& options,
                 "--join " + options.join + ": " + problem->what + "; " + problem->action);
 }
 
-}  // namespace rutile::cmd
+}  // namespace rutile::server

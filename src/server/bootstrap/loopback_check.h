@@ -10,7 +10,7 @@
 
 // Finds loopback addresses in a cluster that spans several machines. The functions resolve host
 // names, so they may block.
-namespace rutile::cmd {
+namespace rutile::server {
 
 // Returns a warning if other machines cannot reach this node, or this node cannot reach another,
 // because of a loopback address. It is not an error, since a local proxy may forward the traffic.
@@ -26,4 +26,4 @@ std::optional<Problem> FindLoopbackProblem(const ServerOptions& options);
 Status CheckJoinIsRoutable(const ServerOptions& options,
                            const std::vector<placement::Member>& members);
 
-}  // namespace rutile::cmd
+}  // namespace rutile::server

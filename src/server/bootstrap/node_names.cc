@@ -2,7 +2,7 @@
 
 #include "base/printable.h"
 
-namespace rutile::cmd {
+namespace rutile::server {
 
 Status CheckNodeNames(const ServerOptions& options) {
   RUTILE_RETURN_IF_ERROR(CheckPrintable("--name", options.name));
@@ -13,4 +13,4 @@ Status CheckNodeNames(const ServerOptions& options) {
   return CheckPrintable("--status-listen", options.status_listen, kMaxAddressBytes);
 }
 
-}  // namespace rutile::cmd
+}  // namespace rutile::server

@@ -6,7 +6,7 @@
 #include "base/host_port.h"
 #include "transport/h2/listen_address.h"
 
-namespace rutile::cmd {
+namespace rutile::server {
 namespace {
 
 // Holds the advertised address if the node listened on it at its last start, and is empty or
@@ -87,4 +87,4 @@ Status SaveOwnAddress(FileSystem& files, const ServerOptions& options) {
   return WriteFileAtomically(files, ".", kOwnAddressFile, address);
 }
 
-}  // namespace rutile::cmd
+}  // namespace rutile::server

@@ -5,7 +5,7 @@
 #include "server/server_options.h"
 
 // The address that a node advertises when neither --advertise nor --cluster gives one.
-namespace rutile::cmd {
+namespace rutile::server {
 
 // Fills in the addresses of a node that joins: it advertises --listen, or the address by which this
 // machine reaches --join.
@@ -20,4 +20,4 @@ void FollowListenAddress(FileSystem& files, ServerOptions* options);
 // REQUIRES: both addresses are set.
 Status SaveOwnAddress(FileSystem& files, const ServerOptions& options);
 
-}  // namespace rutile::cmd
+}  // namespace rutile::server

@@ -11,7 +11,7 @@
 #include "server/bootstrap/joining.h"
 #include "server/bootstrap/own_address.h"
 
-namespace rutile::cmd {
+namespace rutile::server {
 namespace {
 
 using node::Identity;
@@ -116,4 +116,4 @@ Result<OwnCluster> FindOwnCluster(const ClusterFinder& finder, ServerOptions* op
   return own;
 }
 
-}  // namespace rutile::cmd
+}  // namespace rutile::server

@@ -12,9 +12,9 @@
 #include "node/bootstrap/cluster_spec.h"
 #include "node/bootstrap/identity.h"
 #include "rpc/server/waiting_server.h"
-#include "server/server.h"
+#include "server/server_options.h"
 
-namespace rutile::cmd {
+namespace rutile::server {
 
 // Which cluster a node is of, and who it is there.
 struct OwnCluster {
@@ -43,4 +43,4 @@ struct ClusterFinder {
 // get the name and the addresses that they lack.
 Result<OwnCluster> FindOwnCluster(const ClusterFinder& finder, ServerOptions* options);
 
-}  // namespace rutile::cmd
+}  // namespace rutile::server

@@ -8,7 +8,7 @@
 #include "server/bootstrap/directory_check.h"
 #include "store/admin/split.h"
 
-namespace rutile::cmd {
+namespace rutile::server {
 namespace {
 
 constexpr Duration kIdentityTick = Seconds(1);
@@ -190,4 +190,4 @@ node::StoreUse IdentityGuard::UseOf(StoreId store, std::uint64_t directory) cons
   return is_informed ? node::StoreUse::kUnused : node::StoreUse::kUnknown;
 }
 
-}  // namespace rutile::cmd
+}  // namespace rutile::server

@@ -20,7 +20,7 @@
 #include "server/bootstrap/own_cluster.h"
 #include "server/server_options.h"
 
-namespace rutile::cmd {
+namespace rutile::server {
 
 // Guards the identity of a running node; docs/design/identity.md.
 //
@@ -79,4 +79,4 @@ class IdentityGuard {
   posix::ThreadExecutor executor_{"identity"};
 };
 
-}  // namespace rutile::cmd
+}  // namespace rutile::server

@@ -5,7 +5,7 @@
 
 #include "base/mutex.h"
 
-namespace rutile::cmd {
+namespace rutile::server {
 namespace {
 
 constexpr Duration kFinderPollInterval = Milliseconds(250);
@@ -107,4 +107,4 @@ void PeerFinder::TakeAnswer(const JoinResponse& answer,
   }
 }
 
-}  // namespace rutile::cmd
+}  // namespace rutile::server

@@ -15,7 +15,7 @@
 #include "placement/placement.h"
 #include "proto/rutile/node.pb.h"
 
-namespace rutile::cmd {
+namespace rutile::server {
 
 // Finds nodes that have changed their addresses, without needing a quorum.
 //
@@ -60,4 +60,4 @@ class PeerFinder {
   bool is_removed_ = false;
 };
 
-}  // namespace rutile::cmd
+}  // namespace rutile::server

@@ -4,12 +4,12 @@
 #include <memory>
 #include <utility>
 
-#include "cmd/commands.h"
+#include "base/version.h"
 #include "env/posix/read_file.h"
 #include "proto/rutile/operator.pb.h"
 #include "server/ports/profiles.h"
 
-namespace rutile::cmd {
+namespace rutile::server {
 namespace {
 
 std::string TextOf(const Result<std::string>& result) {
@@ -22,7 +22,7 @@ std::string DescribeProcess() {
   for (const char* path : {"/proc/version", "/proc/loadavg", "/proc/pressure/cpu",
                            "/proc/pressure/io", "/proc/meminfo", "/proc/self/status",
                            "/proc/self/limits", "/proc/self/io", "/proc/self/cgroup"}) {
-    text.append("\n== ").append(path).append("\n").append(TextOf(ReadFile(path)));
+    text.append("\n== ").append(path).append("\n").append(TextOf(posix::ReadFile(path)));
   }
   return text;
 }
@@ -60,4 +60,4 @@ void RegisterDiagnosis(const DiagnosisParts& parts, rpc::Methods* methods) {
       });
 }
 
-}  // namespace rutile::cmd
+}  // namespace rutile::server

@@ -6,7 +6,7 @@
 #include "env/env.h"
 #include "rpc/services/methods.h"
 
-namespace rutile::cmd {
+namespace rutile::server {
 
 // What a process knows beside the status of its node. All outlive the server.
 struct DiagnosisParts {
@@ -18,4 +18,4 @@ struct DiagnosisParts {
 // The node's part of `rutile debug-bundle`.
 void RegisterDiagnosis(const DiagnosisParts& parts, rpc::Methods* methods);
 
-}  // namespace rutile::cmd
+}  // namespace rutile::server

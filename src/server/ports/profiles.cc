@@ -16,7 +16,7 @@
 extern "C" int mallctl(const char* name, void* old_value, std::size_t* old_size, void* new_value,
                        std::size_t new_size) __attribute__((weak));
 
-namespace rutile::cmd {
+namespace rutile::server {
 namespace {
 
 // NOLINTNEXTLINE(cppcoreguidelines-avoid-non-const-global-variables): as the profilers are.
@@ -57,7 +57,7 @@ void Profile::Stop() {
 
 Result<std::string> Profile::Finish() {
   Stop();
-  return ReadFile(Path());
+  return posix::ReadFile(Path());
 }
 
 Result<std::string> TakeProfile(Profile::Of what, const std::function<bool()>& goes_on,
@@ -68,4 +68,4 @@ Result<std::string> TakeProfile(Profile::Of what, const std::function<bool()>& g
   return profile->Finish();
 }
 
-}  // namespace rutile::cmd
+}  // namespace rutile::server

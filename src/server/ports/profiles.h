@@ -8,7 +8,7 @@
 #include "base/status.h"
 #include "base/time.h"
 
-namespace rutile::cmd {
+namespace rutile::server {
 
 // Samples this process for as long as it lives, in the formats of `pprof`.
 class Profile {
@@ -41,4 +41,4 @@ class Profile {
 Result<std::string> TakeProfile(Profile::Of what, const std::function<bool()>& goes_on,
                                 Duration time);
 
-}  // namespace rutile::cmd
+}  // namespace rutile::server

@@ -4,12 +4,12 @@
 
 #include "base/diagnostics/metrics.h"
 #include "base/host_port.h"
-#include "env/posix/read_file.h"
 #include "crypto/digest.h"
 #include "env/posix/posix_clock.h"
+#include "env/posix/read_file.h"
 #include "transport/h2/certificate.h"
 
-namespace rutile::cmd {
+namespace rutile::server {
 
 using transport::TlsContext;
 
@@ -36,7 +36,7 @@ std::string CertificateWatch::Render(std::int64_t expiry) {
 std::string CertificateWatch::Contents() const {
   std::string hashes;
   for (const std::string* path : {&files_.ca, &files_.cert, &files_.key}) {
-    const Result<std::string> bytes = path->empty() ? std::string() : ReadFile(*path);
+    const Result<std::string> bytes = path->empty() ? std::string() : posix::ReadFile(*path);
     hashes += bytes.ok() ? crypto::Sha256(bytes.value()) : "-";
   }
   return hashes;
@@ -69,4 +69,4 @@ void CertificateWatch::Look(const std::string& address) {
   }
 }
 
-}  // namespace rutile::cmd
+}  // namespace rutile::server

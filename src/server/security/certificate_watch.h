@@ -10,7 +10,7 @@
 #include "client/tls_files.h"
 #include "transport/h2/tls.h"
 
-namespace rutile::cmd {
+namespace rutile::server {
 
 // The certificates of a node, read anew when their files change. Connections that are open stay.
 class CertificateWatch {
@@ -46,4 +46,4 @@ class CertificateWatch {
   std::string last_error_;
 };
 
-}  // namespace rutile::cmd
+}  // namespace rutile::server

@@ -6,13 +6,13 @@
 #include "base/trim.h"
 #include "env/posix/read_file.h"
 
-namespace rutile::cmd {
+namespace rutile::server {
 
 Result<std::vector<std::string>> ReadSecrets(const std::string& path) {
   constexpr std::size_t kShortest = 16, kLongest = 1024;
   std::vector<std::string> secrets;
   if (path.empty()) return secrets;
-  RUTILE_ASSIGN_OR_RETURN(const std::string text, ReadText(path));
+  RUTILE_ASSIGN_OR_RETURN(const std::string text, posix::ReadText(path));
   const Status refusal(Code::kInvalidArgument,
                        path +
                            ": want a line of at least 16 printable characters, without spaces; "
@@ -29,4 +29,4 @@ Result<std::vector<std::string>> ReadSecrets(const std::string& path) {
   return secrets;
 }
 
-}  // namespace rutile::cmd
+}  // namespace rutile::server

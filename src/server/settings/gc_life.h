@@ -1,27 +1,21 @@
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
-#include <string>
 
-#include "base/status.h"
 #include "base/time.h"
 
-namespace rutile::cmd {
+namespace rutile::server {
 
-// The longest time that the flags of collection take: 30 days. Longer ones are mistakes of units.
+// The upper bound of the GC interval and life time: 30 days. A larger value has the wrong unit.
 inline constexpr std::int64_t kMostGcMillis = std::int64_t{30} * 24 * 3600 * 1000;
 
-// For how long versions live where nothing else is said: three hours. That is what applications
-// expect that come with a collector of their own, as JuiceFS does, and what a dump of one may take
-// that reads everything at one timestamp and tells nobody.
+// The default GC life time: three hours. Applications that bring their own GC, such as JuiceFS,
+// expect that much, and their dumps read at one timestamp without registering a safe point.
 inline constexpr std::int64_t kUsualGcLifeMillis = std::int64_t{3} * 3600 * 1000;
 
-// For how long clients can see a new safe point before stores go by it. client-go looks every ten
-// seconds, and does not go by what it saw more than ninety seconds ago. Where versions live for
-// seconds only nobody waits for so long.
-Duration GcNotice(Duration life);
+// Returns how long clients can see a new safe point before stores act on it. client-go polls every
+// ten seconds and trusts an answer for ninety. A life time of a few seconds shortens the delay.
+inline Duration GcNotice(Duration life) { return std::min(Seconds(100), 2 * life); }
 
-// OK when versions may be said to live for so long. `flag` is named in the message.
-Status CheckGcLife(const std::string& flag, std::int64_t life_ms);
-
-}  // namespace rutile::cmd
+}  // namespace rutile::server

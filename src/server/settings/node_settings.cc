@@ -10,7 +10,7 @@
 #include "placement/change_setting.h"
 #include "proto/rutile/operator.pb.h"
 
-namespace rutile::cmd {
+namespace rutile::server {
 namespace {
 
 // Values may be paths or lists of nodes.
@@ -51,8 +51,9 @@ Result<placement::Settings> LoadClusterSettings(FileSystem& files) {
 Result<std::unique_ptr<NodeSettings>> NodeSettings::Open(Parts parts) {
   std::unique_ptr<NodeSettings> settings(new NodeSettings(std::move(parts)));
   RUTILE_ASSIGN_OR_RETURN(settings->heard_, LoadClusterSettings(settings->parts_.files));
-  RUTILE_ASSIGN_OR_RETURN(const ResolvedSettings resolved,
-                          Resolve(settings->parts_.given, settings->heard_));
+  RUTILE_ASSIGN_OR_RETURN(
+      const ResolvedSettings resolved,
+      Resolve(settings->parts_.parse, settings->parts_.given, settings->heard_));
   settings->in_force_ = settings->wanted_ = resolved.all;
   settings->SetWarnings(resolved.warnings);
   RUTILE_RETURN_IF_ERROR(settings->SetUsers());
@@ -102,7 +103,8 @@ void NodeSettings::Adopt(const placement::Settings& settings) {
   heard_ = settings;
   Save();
   const Status users = SetUsers();
-  const Result<ResolvedSettings> resolved = users.ok() ? Resolve(parts_.given, heard_) : users;
+  const Result<ResolvedSettings> resolved =
+      users.ok() ? Resolve(parts_.parse, parts_.given, heard_) : users;
   if (!resolved.ok()) {
     const std::string error = Printable(resolved.status().message(), kMaxShownBytes);
     RUTILE_LOG(parts_.logger, kError, "the node cannot take over the cluster's settings",
@@ -128,7 +130,7 @@ Status NodeSettings::Check(const SetSettingRequest& request, const placement::Se
                            bool has_secret) const {
   const std::string& name = request.name();
   if (!request.has_value()) return CheckUnset(settings, name);
-  RUTILE_RETURN_IF_ERROR(CheckSet(parts_.given, settings, name, request.value()));
+  RUTILE_RETURN_IF_ERROR(CheckSet(parts_.parse, parts_.given, settings, name, request.value()));
   if (name == "disk-reserve-bytes") return CheckDiskReserve(parts_.files, request.value());
   if (name != "access-control" || request.value() != "on" || has_secret) return {};
   // Nodes with different secrets would shut each other out, and nobody could take it back.
@@ -185,4 +187,4 @@ void NodeSettings::Register(placement::Placement& placement, rpc::Methods* metho
       });
 }
 
-}  // namespace rutile::cmd
+}  // namespace rutile::server

@@ -7,18 +7,18 @@
 
 #include "base/diagnostics/log.h"
 #include "base/mutex.h"
-#include "server/settings/settings.h"
 #include "env/env.h"
 #include "placement/placement.h"
 #include "rpc/server/guard.h"
 #include "rpc/services/methods.h"
+#include "server/settings/settings.h"
 
 namespace rutile {
 class GetSettingsResponse;
 class SetSettingRequest;
 }  // namespace rutile
 
-namespace rutile::cmd {
+namespace rutile::server {
 
 // What a node has last heard of the cluster's settings and users, from its file SETTINGS; none if
 // there is no such file. It needs them before placement can tell it.
@@ -31,6 +31,7 @@ class NodeSettings {
   // All outlive it.
   struct Parts {
     GivenSettings given;
+    SettingsParser parse;
     FileSystem& files;
     rpc::Guard& guard;  // Gets the users.
     Logger& logger;
@@ -67,4 +68,4 @@ class NodeSettings {
   std::vector<std::string> warnings_ GUARDED_BY(mutex_);
 };
 
-}  // namespace rutile::cmd
+}  // namespace rutile::server

@@ -4,10 +4,10 @@
 #include <vector>
 
 #include "base/printable.h"
-#include "server/settings/gc_life.h"
 #include "placement/cluster/cluster_version.h"
+#include "server/settings/gc_life.h"
 
-namespace rutile::cmd {
+namespace rutile::server {
 namespace {
 
 std::vector<SettingRange> AllSettingRanges(std::uint64_t memory_bytes) {
@@ -110,4 +110,4 @@ std::optional<SettingRange> FindSettingRange(std::string_view name, std::uint64_
   return std::nullopt;
 }
 
-}  // namespace rutile::cmd
+}  // namespace rutile::server

@@ -7,7 +7,7 @@
 
 #include "base/status.h"
 
-namespace rutile::cmd {
+namespace rutile::server {
 
 // The values that a numeric setting or flag of `rutile serve` may have.
 //
@@ -48,4 +48,4 @@ struct SettingRange {
 // setting is not numeric.
 std::optional<SettingRange> FindSettingRange(std::string_view name, std::uint64_t memory_bytes);
 
-}  // namespace rutile::cmd
+}  // namespace rutile::server

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <string>
 #include <string_view>
@@ -10,13 +11,9 @@
 #include "placement/settings.h"
 #include "server/server_options.h"
 
-namespace CLI {
-class App;
-}
-
 // Where the settings of a node come from: a flag, else its file, else the cluster, else a default.
 // docs/operations/configuration.md.
-namespace rutile::cmd {
+namespace rutile::server {
 
 // Whether `rutile config set` changes a setting.
 enum class SettingReach : std::uint8_t { kNode, kNextStart, kLive };
@@ -30,13 +27,6 @@ struct Setting {
   std::string origin = {};  // "flag", "file", "cluster" or "default".
   std::string description = {};
 };
-// With their defaults.
-std::vector<Setting> AllSettings();
-// kInvalidArgument names those that are like it.
-Result<Setting> FindSetting(const std::string& name);
-
-// What the options of `command` that AddSettings() has made were given so far.
-GivenSettings::Values SettingsGivenTo(const CLI::App& command);
 
 struct ResolvedSettings {
   ServerOptions server = {};
@@ -46,12 +36,21 @@ struct ResolvedSettings {
   // One line for each ignored setting, and for each value that is outside its range.
   std::vector<std::string> warnings = {};
 };
+
+// Turns settings from text into options. A flag wins over the file, the file over `stored`, and
+// that over the default. It fails if any chosen value is unusable. `has_history` says whether the
+// cluster has ever had settings. The program that defines the flags supplies it. Safe from any
+// thread.
+using SettingsParser = std::function<Result<ResolvedSettings>(
+    const GivenSettings& given, const GivenSettings::Values& stored, bool has_history)>;
+
 // Combines a node's own settings with those stored for the cluster. A stored setting that is
 // unknown, invalid or in conflict with another is ignored, so that it cannot keep the node down.
 //
 // Returns kInvalidArgument if the node's own settings are unusable, or if the node lacks the secret
 // for a stored `access-control on`, since ignoring that would expose the data.
-Result<ResolvedSettings> Resolve(const GivenSettings& given, const placement::Settings& cluster);
+Result<ResolvedSettings> Resolve(const SettingsParser& parse, const GivenSettings& given,
+                                 const placement::Settings& cluster);
 
 // Returns whether the node would need a secret that it lacks because of the stored settings alone.
 bool LacksSecretForStoredAccessControl(const GivenSettings& given,
@@ -61,9 +60,9 @@ bool LacksSecretForStoredAccessControl(const GivenSettings& given,
 Status CheckSettingText(const std::string& name, const std::string& value);
 // Returns kInvalidArgument unless a node with `given` could run if `name` were set to `value` for
 // the cluster. Other stored settings that are already ignored do not stand in the way.
-Status CheckSet(GivenSettings given, placement::Settings cluster, const std::string& name,
-                const std::string& value);
+Status CheckSet(const SettingsParser& parse, GivenSettings given, placement::Settings cluster,
+                const std::string& name, const std::string& value);
 // Returns kInvalidArgument only if `name` is neither stored nor a setting of the cluster.
 Status CheckUnset(const placement::Settings& cluster, const std::string& name);
 
-}  // namespace rutile::cmd
+}  // namespace rutile::server

@@ -5,17 +5,17 @@
 #include <algorithm>
 #include <utility>
 
-#include "env/posix/read_file.h"
 #include "crypto/encrypted_files.h"
 #include "crypto/stray_headers.h"
 #include "engine/rocks/rocks_encryption.h"
+#include "env/posix/read_file.h"
 #include "node/bootstrap/identity.h"
 #include "placement/placement.h"
 #include "store/snapshot/snapshot_file.h"
 #include "wal/format/format.h"
 #include "wal/wal.h"
 
-namespace rutile::cmd {
+namespace rutile::server {
 namespace {
 
 crypto::FileUse UseOfDataFile(const std::string& path) {
@@ -28,7 +28,7 @@ crypto::FileUse UseOfDataFile(const std::string& path) {
 }  // namespace
 
 Result<crypto::MasterKeys> ReadMasterKeys(const std::string& key_file) {
-  const Result<std::string> text = ReadText(key_file);
+  const Result<std::string> text = posix::ReadText(key_file);
   if (!text.ok()) return text.status().WithContext("--encryption-key-file");
   Result<crypto::MasterKeys> keys = crypto::ParseMasterKeys(text.value());
   if (!keys.ok()) return keys.status().WithContext("--encryption-key-file " + key_file);
@@ -170,4 +170,4 @@ void DataEncryption::CheckKeys(const std::string& node, Logger& logger, ProblemR
   reported_ = std::move(problems);
 }
 
-}  // namespace rutile::cmd
+}  // namespace rutile::server

@@ -19,7 +19,7 @@ namespace rutile::placement {
 class Placement;
 }
 
-namespace rutile::cmd {
+namespace rutile::server {
 
 Result<crypto::MasterKeys> ReadMasterKeys(const std::string& key_file);
 // Returns a warning if every user of the machine may read the key file of the node called `node`.
@@ -62,4 +62,4 @@ class DataEncryption {
   std::vector<Problem> reported_;  // What the last CheckKeys() found.
 };
 
-}  // namespace rutile::cmd
+}  // namespace rutile::server

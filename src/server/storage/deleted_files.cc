@@ -11,7 +11,7 @@
 #include "wal/format/format.h"
 #include "wal/log_streams.h"
 
-namespace rutile::cmd {
+namespace rutile::server {
 namespace {
 
 constexpr Duration kDeletedFilesInterval = Seconds(5);
@@ -89,4 +89,4 @@ void DeletedFileWatch::Check(Instant now, ProblemRegistry& problems, Logger& log
   problems.Set(kFilesDeleted, std::move(problem));
 }
 
-}  // namespace rutile::cmd
+}  // namespace rutile::server

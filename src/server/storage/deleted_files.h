@@ -8,7 +8,7 @@
 #include "base/diagnostics/problem.h"
 #include "base/time.h"
 
-namespace rutile::cmd {
+namespace rutile::server {
 
 // Notices files that were deleted from the data directory of a running node.
 //
@@ -37,4 +37,4 @@ class DeletedFileWatch {
   bool is_reported_ = false;
 };
 
-}  // namespace rutile::cmd
+}  // namespace rutile::server

@@ -6,7 +6,7 @@
 #include "wal/format/format.h"
 #include "wal/log_streams.h"
 
-namespace rutile::cmd {
+namespace rutile::server {
 namespace {
 
 constexpr Duration kSpacePoll = Seconds(1);
@@ -89,4 +89,4 @@ Status OpenWhenThereIsSpace(const SpaceWait& wait, const std::function<Status()>
   }
 }
 
-}  // namespace rutile::cmd
+}  // namespace rutile::server

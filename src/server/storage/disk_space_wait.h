@@ -11,7 +11,7 @@ namespace rocksdb {
 class Env;
 }
 
-namespace rutile::cmd {
+namespace rutile::server {
 
 // What a node needs to wait for disk space before it opens.
 struct SpaceWait {
@@ -28,4 +28,4 @@ struct SpaceWait {
 // need.
 Status OpenWhenThereIsSpace(const SpaceWait& wait, const std::function<Status()>& open);
 
-}  // namespace rutile::cmd
+}  // namespace rutile::server

@@ -1,0 +1,30 @@
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "base/status.h"
+#include "server/settings/settings.h"
+
+namespace CLI {
+class App;
+}
+
+// The flags of `rutile serve` also define the settings of the configuration file and the cluster.
+namespace rutile::cmd {
+
+// The server::SettingsParser that passes each value to the flag of the same name.
+Result<server::ResolvedSettings> ParseSettings(const server::GivenSettings& given,
+                                               const server::GivenSettings::Values& stored,
+                                               bool has_history);
+
+// Returns all settings with their defaults, sorted by name.
+std::vector<server::Setting> AllSettings();
+// Returns the setting called `name`, or kInvalidArgument with a list of similar names.
+Result<server::Setting> FindSetting(const std::string& name);
+
+// Returns the values that the options of `command` have received so far.
+// REQUIRES: AddSettings() was called on `command`.
+server::GivenSettings::Values SettingsGivenTo(const CLI::App& command);
+
+}  // namespace rutile::cmd
