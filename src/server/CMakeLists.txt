@@ -13,20 +13,44 @@ rutile_library(server
     bootstrap/node_names.cc
     bootstrap/own_address.cc
     bootstrap/own_cluster.cc
+    bootstrap/startup.cc
+    drain.cc
+    gc_runner.cc
     peers/identity_guard.cc
+    peers/membership.cc
     peers/peer_finder.cc
+    peers/peer_network.cc
+    ports/client_port.cc
     ports/diagnosis.cc
     ports/profiles.cc
+    ports/status_port.cc
     security/certificate_watch.cc
     security/secrets.cc
+    security/security.cc
     server.cc
     server_threads.cc
     settings/node_settings.cc
     settings/setting_range.cc
     settings/settings.cc
+    storage/data_directory.cc
     storage/data_encryption.cc
     storage/deleted_files.cc
     storage/disk_space_wait.cc
-  DEPS base codec env crypto wal engine txn store kv placement schedule transport transport_h2 client access node
-       rpc_services rpc recovery proto
+    storage/storage.cc
+  DEPS base codec codec_crc32c env crypto wal engine txn store kv placement schedule transport transport_h2 client
+       access node rpc_http rpc_services rpc recovery proto
   LIBS nlohmann_json::nlohmann_json ${PROFILER})
+
+# These tests need no running node. Whole servers are tested in tests/cluster.
+rutile_test(server
+  SOURCES
+    bootstrap/startup_test.cc
+    drain_test.cc
+    gc_runner_test.cc
+    peers/membership_test.cc
+    ports/status_port_test.cc
+    security/security_test.cc
+    settings/settings_test.cc
+    storage/data_directory_test.cc
+    storage/storage_test.cc
+  DEPS server)

@@ -1,0 +1,28 @@
+#include "server/gc_runner.h"
+
+namespace rutile::server {
+
+void GcRunner::Start() {
+  coordinator_.reset();
+  if (schedule_.interval == Duration()) return;
+  client::GarbageOptions options;
+  options.life = schedule_.life_time;
+  options.client.api = deps_.api;
+  options.client.endpoints = deps_.endpoints();
+  coordinator_ =
+      std::make_unique<client::GarbageKeeper>(std::move(options), schedule_.interval, deps_.node,
+                                              deps_.connect, deps_.clock, random_, deps_.executor);
+  coordinator_->Start();
+}
+
+void GcRunner::Reschedule(Schedule schedule) {
+  if (schedule == schedule_) return;
+  schedule_ = schedule;
+  Start();
+}
+
+void GcRunner::Stop() {
+  if (coordinator_ != nullptr) coordinator_->Stop();
+}
+
+}  // namespace rutile::server

@@ -1,0 +1,59 @@
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "base/random.h"
+#include "base/time.h"
+#include "client/channel.h"
+#include "client/gc/gc_coordinator.h"
+#include "codec/api_version.h"
+#include "env/env.h"
+
+namespace rutile::server {
+
+// Runs this node's GC coordinator on a schedule that can change while the node runs.
+//
+// The coordinator periodically resolves locks and advances the cluster's safe point, acting as an
+// ordinary client. Its schedule is fixed, so a change replaces it and restarts the interval.
+//
+// Not thread-safe. The server uses it on the operations executor, and stops it after that executor.
+class GcRunner {
+ public:
+  struct Schedule {
+    Duration interval = {};  // Zero turns GC off on this node.
+    Duration life_time = {};
+
+    friend bool operator==(const Schedule&, const Schedule&) = default;
+  };
+  // The references outlive the runner, and the executor stops before it is destroyed.
+  struct Deps {
+    codec::ApiVersion api = codec::ApiVersion::kV1;
+    std::function<std::vector<std::string>()> endpoints;  // Called for each new coordinator.
+    client::GarbageKeeper::Node node;
+    client::Connect connect;
+    const Clock& clock;
+    Executor& executor;  // The rounds run here.
+  };
+  GcRunner(Schedule schedule, std::uint64_t seed, Deps deps)
+      : deps_(std::move(deps)), schedule_(schedule), random_(seed) {}
+
+  // Starts a coordinator, in place of any that is running. Its first round is one interval away.
+  void Start();
+  // Calls Start() with the new schedule, unless that equals the current one.
+  void Reschedule(Schedule schedule);
+  // No further round begins, and a running one fails at its next step.
+  void Stop();
+
+ private:
+  const Deps deps_;
+  Schedule schedule_;
+  SeededRandom random_;  // Only the executor uses it. A round may outlive its coordinator.
+  std::unique_ptr<client::GarbageKeeper> coordinator_;  // Null before Start() and while GC is off.
+};
+
+}  // namespace rutile::server

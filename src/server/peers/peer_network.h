@@ -1,0 +1,63 @@
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "base/diagnostics/log.h"
+#include "base/time.h"
+#include "env/env.h"
+#include "env/posix/event_loop.h"
+#include "node/bootstrap/identity.h"
+#include "placement/placement.h"
+#include "rpc/peer/peer_transport.h"
+#include "rpc/services/methods.h"
+#include "server/peers/identity_guard.h"
+#include "store/liveness/lease_guard.h"
+#include "transport/channel.h"
+
+namespace rutile::server {
+
+// Carries Raft messages and snapshots between this node and its peers.
+//
+// It connects the peer transport to two checks on what arrives. The identity guard rejects streams
+// from other clusters and from stale copies of a store. The lease guard suspends lease reads while
+// a peer has a shorter election timeout than this node.
+//
+// Thread-safe. It must outlive the node.
+class PeerNetwork {
+ public:
+  struct Options {
+    node::Identity identity = {};
+    Duration election_timeout = {};
+    transport::ChannelOptions channel = {};
+    std::uint64_t seed = 0;  // Seeds the jitter of reconnects.
+  };
+  // All of these outlive the network.
+  struct Deps {
+    IdentityGuard& identity_guard;
+    posix::EventLoop& raft_loop;
+    posix::EventLoop& snapshot_loop;
+    const Clock& clock;
+    Logger& logger;
+  };
+  PeerNetwork(const Options& options, const Deps& deps);
+  PeerNetwork(const PeerNetwork&) = delete;
+  PeerNetwork& operator=(const PeerNetwork&) = delete;
+
+  // Returns the transport that the node must use.
+  Transport& node_transport() { return *lease_guard_; }
+  // Accepts streams from peers on the port that serves `methods`.
+  void Register(rpc::Methods* methods) { transport_->Register(*methods); }
+  // Adds or changes the addresses of `members`. Those of other stores are kept.
+  void SetAddresses(const std::vector<placement::Member>& members);
+  // Returns a line for each peer whose election timeout suspends lease reads.
+  std::vector<std::string> Warnings() const { return lease_guard_->Warnings(); }
+
+ private:
+  std::unique_ptr<store::LeaseGuard> lease_guard_;  // It outlives the transport, which calls it.
+  std::unique_ptr<rpc::PeerTransport> transport_;
+};
+
+}  // namespace rutile::server

@@ -1,0 +1,127 @@
+#include "server/ports/client_port.h"
+
+#include <string_view>
+#include <vector>
+
+#include "client/routing/region_calls.h"
+#include "recovery/service.h"
+#include "rpc/admin/access_calls.h"
+#include "rpc/admin/backup_calls.h"
+#include "rpc/admin/membership_calls.h"
+#include "rpc/admin/split_calls.h"
+#include "rpc/pd_api/pd_routes.h"
+#include "rpc/server/h2_server.h"
+#include "rpc/server/health.h"
+#include "rpc/services/pd/resource_groups.h"
+#include "rpc/services/refused_calls.h"
+
+namespace rutile::server {
+namespace {
+
+// How long a stop waits for the calls that are running.
+constexpr Duration kStopGrace = Seconds(5);
+// The time for all split keys of one request together, of which there may be thousands.
+constexpr Duration kSplitTimeout = Seconds(60);
+
+}  // namespace
+
+rpc::Methods ClientPort::CreateServices(const ServerOptions& options) {
+  rpc::Methods methods;
+  CreateTikvServices(options, &methods);
+  CreatePdServices(&methods);
+  CreateAdminServices(&methods);
+  return methods;
+}
+
+void ClientPort::CreateTikvServices(const ServerOptions& options, rpc::Methods* methods) {
+  node::Node& node = deps_.node;
+  const node::Identity& identity = membership_.identity();
+  const auto shares_locks = [&node] {
+    return node.placement().View()->cluster_version >= placement::cluster_version::kSplits;
+  };
+  const auto split = [&node](const store::RequestHeader& header, std::vector<std::string> keys,
+                             store::SplitDone done) {
+    node.splitter().Split(header, std::move(keys), std::move(done));
+  };
+  const rpc::Served served{
+      .cluster = identity.cluster, .api = identity.api, .shares_locks = shares_locks};
+  raw_ = std::make_unique<rpc::RawService>(node.raw(), served);
+  raw_->Register(methods);
+  txn_ = std::make_unique<rpc::TxnService>(node.txn(), served);
+  txn_->Register(methods);
+  store_ = std::make_unique<rpc::StoreService>(node.store(), node.txn(), served, split,
+                                               options.query_memory_bytes);
+  store_->Register(methods);
+  batch_ = std::make_unique<rpc::BatchService>(*raw_, *txn_, *store_, rpc::BatchLimits(),
+                                               &deps_.telemetry.slow_requests(),
+                                               &deps_.telemetry.unsupported_calls());
+  batch_->Register(methods);
+  import_ = std::make_unique<rpc::ImportService>(node.store(), threads_.imports(), served);
+  import_->Register(methods);
+}
+
+void ClientPort::CreatePdServices(rpc::Methods* methods) {
+  node::Node& node = deps_.node;
+  rpc::RegisterResourceGroups(methods, &deps_.telemetry.unsupported_calls());
+  placement_ = std::make_unique<rpc::PlacementService>(node.placement(), node.cluster_clock(),
+                                                       deps_.security.has_tls() ? "https" : "http");
+  placement_->Register(methods);
+  // To split a region, the node calls its leader as any client would, even if it is that leader.
+  const client::RawClientOptions as_client{.endpoints = membership_.Addresses(),
+                                           .timeout = kSplitTimeout,
+                                           .api = membership_.identity().api};
+  rpc::RegisterSplitCalls(
+      node.placement(),
+      std::make_shared<client::RegionCalls>(as_client, deps_.connect, clock_, threads_.control()),
+      methods);
+}
+
+void ClientPort::CreateAdminServices(rpc::Methods* methods) {
+  node::Node& node = deps_.node;
+  node_status_ = std::make_unique<rpc::NodeService>(node);
+  node_status_->Register(methods);
+  rpc::RegisterMembershipCalls(node, methods);
+  recovery::RegisterRecoveryCalls(node, methods);
+  rpc::RegisterBackupCalls(node, methods);
+  rpc::RegisterAccessCalls(node, methods);
+}
+
+Status ClientPort::Listen(const std::string& address, std::size_t max_connections,
+                          rpc::Methods methods) {
+  Security& security = deps_.security;
+  rpc::UnsupportedCalls& unsupported = deps_.telemetry.unsupported_calls();
+  rpc::RegisterHealth(methods, [this] { return deps_.is_serving.load(std::memory_order_relaxed); });
+  // These come after the health check, which must not report their services as serving.
+  rpc::RegisterRefusedCalls(unsupported, &methods);
+
+  http_ = std::make_unique<rpc::HttpServer>(rpc::NewPdService(
+      deps_.node, {.is_encrypted = security.has_tls(),
+                   .is_guarded = [&security] { return security.is_access_control_on(); },
+                   .guard = &security.guard(),
+                   .connect = deps_.connect,
+                   .unsupported = &unsupported}));
+
+  rpc::ServerOptions options;
+  options.listen = address;
+  options.tls = security.server_tls();
+  options.guard = &security.guard();
+  options.slow = &deps_.telemetry.slow_requests();
+  options.unsupported = &unsupported;
+  options.http = http_.get();
+  options.max_connections = max_connections;
+  options.log = [&logger = logger_](std::string_view line) { RUTILE_LOG(logger, kWarn, line); };
+  options.metrics = &deps_.telemetry.client_port();
+  options.forward.tls = security.channel_options().tls;
+  options.forward.current = [&membership = membership_] { return membership.Addresses(); };
+  options.forward.self = membership_.initial_cluster().Find(membership_.identity().store)->address;
+  RUTILE_ASSIGN_OR_RETURN(grpc_,
+                          rpc::StartH2Server(options, std::move(methods), threads_.client_loops()));
+  return {};
+}
+
+void ClientPort::Stop() {
+  http_->Stop();
+  grpc_->Stop(kStopGrace);
+}
+
+}  // namespace rutile::server

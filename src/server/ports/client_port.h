@@ -1,0 +1,84 @@
+#pragma once
+
+#include <cstddef>
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "base/diagnostics/log.h"
+#include "base/status.h"
+#include "env/env.h"
+#include "rpc/admin/node_service.h"
+#include "rpc/http/server.h"
+#include "rpc/server/server.h"
+#include "rpc/services/methods.h"
+#include "rpc/services/pd/placement_service.h"
+#include "rpc/services/tikv/batch_service.h"
+#include "rpc/services/tikv/import_service.h"
+#include "rpc/services/tikv/raw_service.h"
+#include "rpc/services/tikv/store_service.h"
+#include "rpc/services/txn/txn_service.h"
+#include "server/peers/membership.h"
+#include "server/ports/port_deps.h"
+#include "server/server_options.h"
+#include "server/server_threads.h"
+
+namespace rutile::server {
+
+// The port that clients and peers dial, with the services behind it: TiKV's and PD's gRPC APIs,
+// PD's HTTP API, and Rutile's administrative calls.
+//
+// It opens in two steps. CreateServices() returns the node's methods, the caller adds its own, and
+// Listen() serves them. It closes in two steps as well, Stop() and Close(), between which the
+// caller shuts down the threads. The services live until the object is destroyed, because tasks on
+// those threads may refer to them.
+//
+// Not thread-safe: it belongs to the thread that starts and stops the server.
+class ClientPort {
+ public:
+  // The references outlive the object.
+  ClientPort(PortDeps deps, const Membership& membership, ServerThreads& threads,
+             const Clock& clock, Logger& logger)
+      : deps_(std::move(deps)),
+        membership_(membership),
+        threads_(threads),
+        clock_(clock),
+        logger_(logger) {}
+  ClientPort(const ClientPort&) = delete;
+  ClientPort& operator=(const ClientPort&) = delete;
+
+  // Call it once.
+  rpc::Methods CreateServices(const ServerOptions& options);
+  // Adds the health check to `methods` and serves them at `address`.
+  Status Listen(const std::string& address, std::size_t max_connections, rpc::Methods methods);
+  // Returns true between a successful Listen() and Close().
+  bool is_open() const { return grpc_ != nullptr; }
+  // Rejects new calls, gives running ones a few seconds, and returns when no handler runs any more.
+  // REQUIRES: is_open().
+  void Stop();
+  void Close() { grpc_.reset(); }
+
+ private:
+  void CreateTikvServices(const ServerOptions& options, rpc::Methods* methods);
+  void CreatePdServices(rpc::Methods* methods);
+  void CreateAdminServices(rpc::Methods* methods);
+
+  const PortDeps deps_;
+  const Membership& membership_;
+  ServerThreads& threads_;
+  const Clock& clock_;
+  Logger& logger_;
+
+  // Each of these may refer to those above it.
+  std::unique_ptr<rpc::RawService> raw_;
+  std::unique_ptr<rpc::TxnService> txn_;
+  std::unique_ptr<rpc::StoreService> store_;
+  std::unique_ptr<rpc::BatchService> batch_;
+  std::unique_ptr<rpc::ImportService> import_;
+  std::unique_ptr<rpc::HttpServer> http_;
+  std::unique_ptr<rpc::PlacementService> placement_;
+  std::unique_ptr<rpc::NodeService> node_status_;
+  std::unique_ptr<rpc::Server> grpc_;
+};
+
+}  // namespace rutile::server

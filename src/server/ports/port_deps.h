@@ -1,0 +1,22 @@
+#pragma once
+
+#include <atomic>
+
+#include "client/channel.h"
+#include "node/node.h"
+#include "server/security/security.h"
+#include "server/telemetry.h"
+
+namespace rutile::server {
+
+// What the client port and the status port have in common. The references outlive both ports.
+struct PortDeps {
+  node::Node& node;
+  Security& security;
+  Telemetry& telemetry;
+  client::Connect connect;  // Opens a channel to a node of the cluster.
+  // Health checks report this. It is true from the end of the start to the beginning of the stop.
+  const std::atomic<bool>& is_serving;
+};
+
+}  // namespace rutile::server

@@ -1,0 +1,39 @@
+#include "server/ports/status_port.h"
+
+#include <functional>
+
+#include "base/host_port.h"
+#include "server/ports/profiles.h"
+
+namespace rutile::server {
+
+Result<std::unique_ptr<rpc::HttpStatusServer>> OpenStatusPort(const std::string& listen,
+                                                              const PortDeps& deps) {
+  node::Node& node = deps.node;
+  const Security& security = deps.security;
+  Telemetry& telemetry = deps.telemetry;
+  const auto is_serving = [&flag = deps.is_serving] { return flag.load(); };
+  const auto metrics = [&telemetry, &security] { return telemetry.Render(security); };
+  const rpc::HttpExtras extras{
+      .is_guarded = [&security] { return security.is_access_control_on(); },
+      .profiles = {{"profile", std::bind_front(TakeProfile, Profile::Of::kProcessor, is_serving)},
+                   {"heap", std::bind_front(TakeProfile, Profile::Of::kHeap, is_serving)}},
+      .connect = deps.connect,
+      .unsupported = &telemetry.unsupported_calls()};
+  RUTILE_ASSIGN_OR_RETURN(
+      std::unique_ptr<rpc::HttpStatusServer> http,
+      rpc::HttpStatusServer::Start(listen, node, is_serving, metrics,
+                                   /*is_encrypted=*/security.has_tls(), extras));
+  const std::string& node_address = node.cluster().Find(node.identity().store)->address;
+  node.placement().SetStatusAddress(ReachableAddress(listen, http->port(), node_address));
+  return http;
+}
+
+std::string ReachableAddress(const std::string& listen, std::uint16_t port,
+                             const std::string& node_address) {
+  std::string host(SplitHostPort(listen).host);
+  if (host == "0.0.0.0" || host == "[::]") host = SplitHostPort(node_address).host;
+  return host + ":" + std::to_string(port);
+}
+
+}  // namespace rutile::server
