@@ -9,7 +9,7 @@
 #include "codec/memcomparable.h"
 #include "fuzz/input.h"
 #include "kv/raw/raw_value.h"
-#include "placement/state.h"
+#include "placement/command.h"
 #include "raft/types.h"
 #include "store/apply/apply_queue.h"
 #include "store/apply/command.h"

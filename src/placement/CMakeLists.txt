@@ -5,6 +5,7 @@ rutile_library(placement
     cluster/replacement.cc
     cluster/route_table.cc
     cluster/store_report.cc
+    command.cc
     command_limits.cc
     etcd/apply.cc
     etcd/budget.cc
@@ -22,6 +23,7 @@ rutile_library(placement
     placement_version.cc
     settings.cc
     state.cc
+    state_machine.cc
     tso/cluster_clock.cc
     tso/timestamp_oracle.cc
     tso/timestamp_relay.cc
@@ -43,7 +45,7 @@ rutile_test(placement
     etcd/watch_feed_test.cc
     keyspace/keyspace_test.cc
     leader_relay_test.cc
-    state_test.cc
+    state_machine_test.cc
     tso/cluster_clock_test.cc
     tso/timestamp_oracle_test.cc
     tso/timestamp_relay_test.cc

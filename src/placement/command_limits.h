@@ -4,7 +4,7 @@
 #include <string_view>
 
 #include "base/status.h"
-#include "placement/state.h"
+#include "placement/command.h"
 
 // The limits that a placement command must meet before it is proposed.
 //

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "base/random.h"
+#include "placement/state_machine.h"
 #include "placement/testing/value_replica.h"
 
 namespace rutile::placement {

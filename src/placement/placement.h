@@ -25,7 +25,7 @@
 #include "placement/etcd/lease_clock.h"
 #include "placement/etcd/watchers.h"
 #include "placement/leader_relay.h"
-#include "placement/state.h"
+#include "placement/state_machine.h"
 #include "placement/tso/cluster_clock.h"
 #include "placement/tso/timestamp_oracle.h"
 #include "placement/tso/wall_clocks.h"

@@ -7,7 +7,7 @@
 
 #include "base/ids.h"
 #include "base/status.h"
-#include "placement/state.h"
+#include "placement/command.h"
 #include "store/region/region.h"
 
 // An empty node that joins with the name or address of a store whose process is gone replaces that

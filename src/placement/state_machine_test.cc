@@ -1,4 +1,4 @@
-#include "placement/state.h"
+#include "placement/state_machine.h"
 
 #include <gmock/gmock.h>
 

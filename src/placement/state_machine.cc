@@ -1,0 +1,265 @@
+#include "placement/state_machine.h"
+
+#include <algorithm>
+#include <charconv>
+#include <utility>
+
+#include "codec/integers.h"
+#include "codec/keys.h"
+#include "placement/etcd/apply.h"
+
+namespace rutile::placement {
+namespace {
+
+using engine::Family;
+
+// The names of the records in the engine, below codec::PlacementKey().
+constexpr std::string_view kNextId = "id";
+constexpr std::string_view kTimestampBound = "tso";
+constexpr std::string_view kGcSafePoint = "gc";
+constexpr std::string_view kClusterVersion = "cluster-version";
+constexpr std::string_view kReplicas = "replicas";
+constexpr std::string_view kSettingsName = "settings";
+constexpr std::string_view kStorePrefix = "store/";
+constexpr std::string_view kStoreStatePrefix = "store-state/";
+constexpr std::string_view kServicePrefix = "service/";
+constexpr std::string_view kKeyspacePrefix = "keyspace/";
+constexpr std::string_view kMovePrefix = "move/";
+
+std::string Named(std::string_view prefix, std::string_view name) {
+  return codec::PlacementKey(std::string(prefix) + std::string(name));
+}
+
+std::string Number(std::uint64_t value) {
+  std::string out;
+  codec::PutVarint(&out, value);
+  return out;
+}
+
+// Applies a command to the in-memory state and adds the same change to a write batch.
+struct Applier {
+  State& state;
+  engine::WriteBatch& changes;
+  Index at = {};
+  std::string result = {};
+  bool is_result_dropped = false;
+
+  void PutNumber(std::string_view name, std::uint64_t value) {
+    changes.Put(Family::kMeta, codec::PlacementKey(name), Number(value));
+  }
+  void operator()(const PutStore& c) {
+    if (state.StateOf(c.store.id) == StoreState::kGone) return;
+    state.stores[c.store.id] = c.store;
+    changes.Put(Family::kMeta, Named(kStorePrefix, ToString(c.store.id)), EncodeStore(c.store));
+  }
+  void operator()(const AllocateIds& c) {
+    result = std::to_string(state.next_id);
+    state.next_id += c.count;
+    PutNumber(kNextId, state.next_id);
+  }
+  void operator()(const RaiseTimestampBound& c) {
+    state.timestamp_bound_ms = std::max(state.timestamp_bound_ms, c.bound_ms);
+    PutNumber(kTimestampBound, state.timestamp_bound_ms);
+  }
+  void operator()(const RaiseGcSafePoint& c) {
+    state.gc_safe_point = std::max(state.gc_safe_point, c.safe_point);
+    result = std::to_string(state.gc_safe_point);
+    PutNumber(kGcSafePoint, state.gc_safe_point);
+  }
+  void operator()(const SetServiceSafePoint& c) {
+    if (c.point.expires_at <= c.now_seconds) {
+      state.service_safe_points.erase(c.service);
+      changes.Delete(Family::kMeta, Named(kServicePrefix, c.service));
+    } else if (c.point.safe_point >= FindLowestSafePoint(state, c.now_seconds).point.safe_point) {
+      state.service_safe_points[c.service] = c.point;
+      changes.Put(Family::kMeta, Named(kServicePrefix, c.service), EncodeServicePoint(c.point));
+    }
+    result = EncodeLowestSafePoint(FindLowestSafePoint(state, c.now_seconds));
+  }
+  void operator()(const PutValue& c) {
+    if (!state.values.has_revisions()) return state.values.PutPlain(c.key, c.value, changes);
+    if (c.value) {
+      state.values.Put(c.key, *c.value, /*lease=*/0, changes);
+    } else {
+      state.values.Delete(c.key, changes);
+    }
+    state.values.EndRevision(changes);
+  }
+  void operator()(const CompareAndPutValue& c) {
+    const ValuePtr found = state.values.Find(c.key);
+    const bool holds = found == nullptr ? !c.expected : c.expected == found->value;
+    if (holds) (*this)(PutValue{.key = c.key, .value = c.value});
+    result = holds ? "1" : "0";
+  }
+  void operator()(const ValueCommand& c) {
+    ValueBudget results(ValueBudget::kApply);
+    result = EncodeValueOutcome(ApplyTo(state.values, c, at, changes, results));
+    is_result_dropped = results.exceeded();
+  }
+  void operator()(const CreateKeyspace& c) {
+    Take(CreateIn(&state.keyspaces, c.name, c.config, c.now_seconds));
+  }
+  void operator()(const SetKeyspaceState& c) {
+    Take(ChangeIn(&state.keyspaces, c.id, c.state, c.now_seconds));
+  }
+  void operator()(const RaiseClusterVersion& c) {
+    state.cluster_version = std::max(state.cluster_version, c.version);
+    PutNumber(kClusterVersion, state.cluster_version);
+  }
+  void operator()(const BeginMove& c) {
+    if (state.moves.contains(c.region)) return;
+    Move& move = state.moves[c.region] = c.move;
+    move.peer = PeerId(state.next_id++);
+    PutNumber(kNextId, state.next_id);
+    changes.Put(Family::kMeta, Named(kMovePrefix, ToString(c.region)), EncodeMove(move));
+  }
+  void operator()(const EndMove& c) {
+    if (state.moves.erase(c.region) == 0) return;
+    changes.Delete(Family::kMeta, Named(kMovePrefix, ToString(c.region)));
+  }
+  void operator()(const AddStore& c) {
+    result = WhyNotJoin(state, c.store);
+    if (!result.empty()) return;
+    const bool is_new = !state.stores.contains(c.store.id);
+    (*this)(PutStore{c.store});
+    if (is_new) (*this)(SetStoreState{.store = c.store.id, .state = StoreState::kFilling});
+  }
+  void operator()(const SetStoreState& c) {
+    if (state.StateOf(c.store) == StoreState::kGone) return;
+    const std::string key = Named(kStoreStatePrefix, ToString(c.store));
+    if (c.state == StoreState::kServing) {
+      state.store_states.erase(c.store);
+      return changes.Delete(Family::kMeta, key);
+    }
+    state.store_states[c.store] = c.state;
+    changes.Put(Family::kMeta, key, Number(static_cast<std::uint64_t>(c.state)));
+  }
+  void operator()(const SetReplicas& c) {
+    state.replicas = c.count;
+    PutNumber(kReplicas, c.count);
+  }
+  void operator()(const PutSetting& c) {
+    result = c.revision == state.settings->revision ? "1" : "0";
+    if (result == "0") return;
+    Settings next = *state.settings;
+    ++next.revision;
+    next.values.erase(c.name);
+    if (c.value) next.values.emplace(c.name, *c.value);
+    changes.Put(Family::kMeta, codec::PlacementKey(kSettingsName), EncodeSettings(next));
+    state.settings = std::make_shared<const Settings>(std::move(next));
+  }
+  void Take(const KeyspaceOutcome& outcome) {
+    if (outcome.kind == KeyspaceOutcome::Kind::kDone) {
+      std::string value;
+      PutKeyspace(&value, outcome.keyspace);
+      changes.Put(Family::kMeta, Named(kKeyspacePrefix, std::to_string(outcome.keyspace.id)),
+                  std::move(value));
+    }
+    result = EncodeKeyspaceOutcome(outcome);
+  }
+};
+
+std::uint64_t IdIn(std::string_view name, std::string_view prefix) {
+  std::uint64_t id = 0;
+  name.remove_prefix(prefix.size());
+  std::from_chars(name.data(), name.data() + name.size(), id);
+  return id;
+}
+
+// Loads one record into `state`. Returns false if its name is unknown or its value is malformed.
+bool LoadPair(std::string_view name, std::string_view value, State* state) {
+  if (const std::optional<bool> taken = state->values.Load(name, value)) return *taken;
+  if (name == kSettingsName) {
+    const Result<Settings> settings = DecodeSettings(value);
+    if (settings.ok()) state->settings = std::make_shared<const Settings>(settings.value());
+    return settings.ok();
+  }
+  codec::Reader reader(value);
+  if (name == kNextId) {
+    state->next_id = reader.Varint();
+  } else if (name == kTimestampBound) {
+    state->timestamp_bound_ms = reader.Varint();
+  } else if (name == kGcSafePoint) {
+    state->gc_safe_point = reader.Varint();
+  } else if (name == kClusterVersion) {
+    state->cluster_version = reader.Varint();
+  } else if (name == kReplicas) {
+    state->replicas = reader.Varint();
+  } else if (name.starts_with(kStoreStatePrefix)) {
+    state->store_states[StoreId(IdIn(name, kStoreStatePrefix))] =
+        static_cast<StoreState>(reader.Varint());
+  } else if (name.starts_with(kStorePrefix)) {
+    StoreInfo store = GetStore(reader);
+    state->stores[store.id] = std::move(store);
+  } else if (name.starts_with(kServicePrefix)) {
+    ServiceSafePoint point;
+    point.safe_point = reader.Varint();
+    point.expires_at = reader.Varint();
+    state->service_safe_points[std::string(name.substr(kServicePrefix.size()))] = point;
+  } else if (name.starts_with(kMovePrefix)) {
+    state->moves[RegionId(IdIn(name, kMovePrefix))] = GetMove(reader);
+  } else if (name.starts_with(kKeyspacePrefix)) {
+    Keyspace keyspace = GetKeyspace(reader);
+    state->keyspaces[keyspace.id] = std::move(keyspace);
+  } else {
+    return false;
+  }
+  return reader.Done();
+}
+
+}  // namespace
+
+Result<store::WriteOutcome> StateMachine::Apply(LogId id, std::string_view bytes,
+                                                store::ApplyBatch& batch) {
+  RUTILE_ASSIGN_OR_RETURN(const Command command, DecodeCommand(bytes));
+  auto next = std::make_shared<State>(*View());
+  Applier applier{.state = *next, .changes = batch.changes(), .at = id.index};
+  std::visit(applier, command);
+  Publish(std::move(next));
+  if (applier.is_result_dropped) {
+    // This is the one error that members of all versions pass on without claiming a failure.
+    return store::WriteOutcome(store::RegionError(
+        store::Undetermined{"the transaction was applied, but its result is too large to return"}));
+  }
+  return store::WriteOutcome(store::CommandResult{.payload = std::move(applier.result)});
+}
+
+std::vector<store::DataRange> StateMachine::Ranges(const store::Region& /*region*/) const {
+  return {{Family::kMeta, codec::PlacementKeysBegin(), codec::PlacementKeysEnd()}};
+}
+
+Status StateMachine::Load(engine::KvEngine& engine) {
+  auto state = std::make_shared<State>();
+  const auto snapshot = engine.GetSnapshot();
+  const std::string begin = codec::PlacementKeysBegin();
+  const auto iterator =
+      snapshot->NewIterator(Family::kMeta, {.lower = begin, .upper = codec::PlacementKeysEnd()});
+  for (iterator->Seek(begin); iterator->Valid(); iterator->Next()) {
+    const std::string_view name = iterator->key().substr(begin.size());
+    if (!LoadPair(name, iterator->value(), state.get())) {
+      return Status(Code::kCorruption, "placement state: broken or unknown key " +
+                                           std::string(name) +
+                                           "; was it written by a newer version?");
+    }
+  }
+  RUTILE_RETURN_IF_ERROR(iterator->status());
+  Publish(std::move(state));
+  return {};
+}
+
+std::shared_ptr<const State> StateMachine::View() const {
+  MutexLock lock(mutex_);
+  return state_;
+}
+
+void StateMachine::Publish(std::shared_ptr<const State> state) {
+  bool values_changed = false;
+  {
+    MutexLock lock(mutex_);
+    values_changed = state->values.revision() != state_->values.revision();
+    state_ = std::move(state);
+  }
+  if (values_changed) on_values_();
+}
+
+}  // namespace rutile::placement
