@@ -14,9 +14,9 @@ rutile_library(placement
     etcd/values.cc
     etcd/watch_feed.cc
     etcd/watchers.cc
+    group/leader_relay.cc
     keyspace/keyspace.cc
     keyspace/keyspace_gc.cc
-    leader_relay.cc
     placement.cc
     placement_leader.cc
     placement_nodes.cc
@@ -43,8 +43,8 @@ rutile_test(placement
     etcd/persistent_set_test.cc
     etcd/values_test.cc
     etcd/watch_feed_test.cc
+    group/leader_relay_test.cc
     keyspace/keyspace_test.cc
-    leader_relay_test.cc
     state_machine_test.cc
     tso/cluster_clock_test.cc
     tso/timestamp_oracle_test.cc

@@ -24,7 +24,7 @@
 #include "placement/cluster/store_report.h"
 #include "placement/etcd/lease_clock.h"
 #include "placement/etcd/watchers.h"
-#include "placement/leader_relay.h"
+#include "placement/group/leader_relay.h"
 #include "placement/state_machine.h"
 #include "placement/tso/cluster_clock.h"
 #include "placement/tso/timestamp_oracle.h"

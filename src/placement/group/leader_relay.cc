@@ -1,4 +1,4 @@
-#include "placement/leader_relay.h"
+#include "placement/group/leader_relay.h"
 
 #include <algorithm>
 #include <utility>

@@ -1,4 +1,4 @@
-#include "placement/leader_relay.h"
+#include "placement/group/leader_relay.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
