@@ -26,14 +26,15 @@ placement::Placement* Cluster::AnyPlacement() {
 void Cluster::Order(placement::Command command, std::function<void()> then) {
   const auto is_done = std::make_shared<bool>(false);
   if (placement::Placement* const placement = AnyPlacement()) {
-    placement->ReachVersion(placement::cluster_version::kMoves, [this, placement, command, then,
-                                                                 is_done](const Status& reached) {
-      if (!reached.ok()) return;
-      placement->Execute(command, [this, then, is_done](const Result<std::string>& why) {
-        if (!why.ok() || !why.value().empty() || std::exchange(*is_done, true)) return;
-        world_.After(Duration(0), then);
-      });
-    });
+    placement->version_raiser().ReachVersion(
+        placement::cluster_version::kMoves,
+        [this, placement, command, then, is_done](const Status& reached) {
+          if (!reached.ok()) return;
+          placement->Execute(command, [this, then, is_done](const Result<std::string>& why) {
+            if (!why.ok() || !why.value().empty() || std::exchange(*is_done, true)) return;
+            world_.After(Duration(0), then);
+          });
+        });
   }
   world_.After(kJoinRetryInterval,
                [this, command = std::move(command), then = std::move(then), is_done] {

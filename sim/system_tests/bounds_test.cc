@@ -136,7 +136,7 @@ TEST_F(BoundsTest, NobodyWaitsForATimestampOfALostOffice) {
   world_.RunFor(Seconds(10));  // Until a timestamp needs a new bound, which needs a majority.
   CutOffTheLeader();
   std::string told = "waits";
-  cluster_->node(leader_)->placement().GetTimestamps(
+  cluster_->node(leader_)->placement().tso().GetTimestamps(
       1, [&](const Result<placement::Timestamp>& timestamp) {
         told = timestamp.ok() ? "granted" : timestamp.status().ToString();
       });

@@ -57,7 +57,7 @@ TEST_F(HotRegion, IsSplitAfterAMinuteAndStaysSoForHalfAnHour) {
   EXPECT_EQ(CountRegions(), 1u);
   ASSERT_TRUE(world_.RunUntil([this] { return CountRegions() == 2; }, Seconds(60)));
   // As a real load would be told: simulated clients are too few for that.
-  cluster_.node(0)->placement().TellLoads({{store::kFirstUserRegion, 5000}});
+  cluster_.node(0)->placement().heartbeats().TellLoads({{store::kFirstUserRegion, 5000}});
   clients_->Stop();
   world_.RunFor(Seconds(1750));
   EXPECT_EQ(CountRegions(), 2u);

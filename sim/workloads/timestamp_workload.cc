@@ -32,7 +32,7 @@ void TimestampWorkload::Ask(std::size_t index) {
     world_.After(Draw(options_.max_one_way), [this, index, attempt, count, target = client.target] {
       if (!cluster_.is_up(target)) return;
       cluster_.requests(target).Post([this, index, attempt, count, target] {
-        cluster_.node(target)->placement().GetTimestamps(
+        cluster_.node(target)->placement().tso().GetTimestamps(
             count, [this, index, attempt, count](Result<placement::Timestamp> answer) {
               world_.After(Draw(options_.max_one_way),
                            [this, index, attempt, count, answer = std::move(answer)] {

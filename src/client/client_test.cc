@@ -51,7 +51,7 @@ class Cluster {
     methods.HandleStream<pdpb::TsoRequest>(
         "/pdpb.PD/Tso", [](const std::string&, std::shared_ptr<transport::StreamSender> sender) {
           return rpc::NewTsoStream(
-              [](std::uint32_t, placement::Placement::TimestampDone done) {
+              [](std::uint32_t, placement::TimestampDone done) {
                 done(placement::Timestamp{.physical_ms = 4711});
               },
               kCluster, std::move(sender));

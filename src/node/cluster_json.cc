@@ -152,7 +152,7 @@ class Description {
       return store == Picture::kNoStore ? Json(nullptr) : Json(NameOf(store));
     };
     return {{"region", drawn_.regions[order.region].region.id.value()},
-            {"bytes", placement_.BytesOf(drawn_.regions[order.region].region.id)},
+            {"bytes", placement_.regions().BytesOf(drawn_.regions[order.region].region.id)},
             {"from", name(order.from)},
             {"to", name(order.to)},
             {"why", why},

@@ -94,20 +94,18 @@ store::Store::Observer Node::ObserverOf(const Environment& environment) {
     on_failure(status);
   };
   observer.on_region_changed = [this](const store::Replica& replica) {
-    if (replica.raft().is_leader()) placement_->ReportSoon(replica.region_id());
+    if (replica.raft().is_leader()) placement_->heartbeats().ReportSoon(replica.region_id());
   };
   observer.on_datagram = [this](StoreId from, const store::Datagram& datagram) {
-    if (datagram.channel == placement::Placement::kReportChannel) {
-      placement_->OnReport(datagram.payload);
-    } else if (datagram.channel == placement::TimestampRelay::kChannel) {
-      timestamps_->OnDatagram(from, datagram.payload);
-    } else if (datagram.channel == HealthMonitor::kChannel) {
+    if (datagram.channel == HealthMonitor::kChannel) {
       health_->OnReport(from, datagram.payload);
     } else if (datagram.channel == schedule::Balancer::kChannel) {
       balancer_->OnOrder(datagram.payload);
+    } else {
+      placement_->OnDatagram(from, datagram);
     }
   };
-  observer.on_fenced_message = [this](StoreId from) { placement_->TellRemoved(from); };
+  observer.on_fenced_message = [this](StoreId from) { placement_->heartbeats().TellRemoved(from); };
   observer.known_stores = [this] {
     std::vector<StoreId> stores;
     for (const placement::StoreStatus& one : placement_->Stores()) {
@@ -164,19 +162,19 @@ Result<std::unique_ptr<Node>> Node::Open(Options options, Environment environmen
   const placement::Member* member = own.cluster.Find(own.identity.store);
   node->placement_ = std::make_unique<placement::Placement>(
       placement::Placement::Options{.cluster = own.identity.cluster,
-                                    .self = {.id = own.identity.store,
-                                             .name = own.identity.name,
-                                             .address = member->address,
-                                             .version = kReportedVersion},
-                                    .nodes = own.cluster.members,
-                                    .zone = own.zone,
-                                    .is_encrypted = own.is_encrypted,
-                                    .replicas = own.cluster.replicas,
-                                    .cluster_version = own.cluster_version,
-                                    .on_nodes = std::move(environment.on_nodes),
-                                    .on_removed = std::move(environment.on_removed)},
+                                    .membership = {.self = {.id = own.identity.store,
+                                                            .name = own.identity.name,
+                                                            .address = member->address,
+                                                            .version = kReportedVersion},
+                                                   .initial_nodes = own.cluster.members,
+                                                   .replicas = own.cluster.replicas,
+                                                   .on_nodes = std::move(environment.on_nodes),
+                                                   .on_removed = std::move(environment.on_removed)},
+                                    .heartbeats = {.zone = own.zone,
+                                                   .is_encrypted = own.is_encrypted,
+                                                   .cluster_version = own.cluster_version}},
       *node->store_, *node->placement_state_, node->cluster_clock_,
-      placement::Placement::Executors{.reports = node->control_, .requests = environment.requests});
+      placement::Placement::Executors{.control = node->control_, .requests = environment.requests});
   node->OpenServices(environment);
   node->OpenUpkeep(environment);
   if (engine.history == store::EngineHistory::kRebuilding) {
@@ -200,32 +198,13 @@ void Node::OpenServices(const Environment& environment) {
                          .writes = raw_->hold(),
                          .executor = reads != nullptr ? *reads : background_,
                          .clock = cluster_clock_});
-  // No process of this node asks a thousand times a millisecond, all its life long.
-  constexpr int kIdsBits = 10;
-  timestamps_ = std::make_unique<placement::TimestampRelay>(placement::TimestampRelay::Parts{
-      .self = options_.identity.store,
-      .leader = [this]() -> std::optional<StoreId> {
-        const std::optional<placement::Member> leader = placement_->Leader();
-        if (!leader) return std::nullopt;
-        return leader->store;
-      },
-      .grant =
-          [this](placement::TimestampRelay::Done done) {
-            placement_->GetTimestamps(1, std::move(done));
-          },
-      .send =
-          [this](StoreId to, std::string payload) {
-            store_->SendDatagram(to, {.channel = placement::TimestampRelay::kChannel,
-                                      .payload = std::move(payload)});
-          },
-      .executor = control_,
-      .first_id = environment.clock.WallMillis() << kIdsBits});
   txn_ = std::make_unique<kv::TxnKv>(
       *store_, environment.requests, options_.txn, [this](kv::TimestampDone done) {
-        timestamps_->Get([done = std::move(done)](Result<placement::Timestamp> timestamp) mutable {
-          if (!timestamp.ok()) return done(timestamp.status());
-          done(mvcc::Timestamp(timestamp.value().Compose()));
-        });
+        placement_->timestamp_relay().Get(
+            [done = std::move(done)](Result<placement::Timestamp> timestamp) mutable {
+              if (!timestamp.ok()) return done(timestamp.status());
+              done(mvcc::Timestamp(timestamp.value().Compose()));
+            });
       });
 }
 
@@ -329,7 +308,7 @@ void Node::Reconfigure(const Options& options) {
 }
 
 void Node::Drain() {
-  placement_->SayStopping();
+  placement_->heartbeats().SayStopping();
   balancer_->HandOver();
 }
 

@@ -24,7 +24,6 @@
 #include "node/status_json.h"
 #include "placement/placement.h"
 #include "placement/tso/cluster_clock.h"
-#include "placement/tso/timestamp_relay.h"
 #include "schedule/balance/balancer.h"
 #include "schedule/balance/peer_disks.h"
 #include "schedule/load/load_monitor.h"
@@ -58,7 +57,7 @@ class Node {
     kv::ReplicaComparison::Options comparison = {};
     schedule::RegionSplitter::Options split = {};
     schedule::Balancer::Options balance = {};
-    // See placement::Placement::Options.
+    // See placement::Heartbeats::Options.
     std::uint64_t cluster_version = placement::cluster_version::kNewest;
     std::string zone = {};
     bool is_encrypted = false;
@@ -80,7 +79,7 @@ class Node {
     std::function<void(const wal::LogWriter::BatchReport&)> on_log_batch = {};
     // How many requests of clients have come in so far. Any thread.
     std::function<std::uint64_t()> requests_so_far = [] { return std::uint64_t{0}; };
-    // See placement::Placement::Options. Both run on the control executor and must not block.
+    // See placement::Membership::Options. Both run on the control executor and must not block.
     std::function<void(const std::vector<placement::Member>&)> on_nodes = [](const auto&) {};
     std::function<void()> on_removed = [] {};
     // See store::Store::Observer::of_core.
@@ -175,7 +174,6 @@ class Node {
   std::unique_ptr<kv::RawKv> raw_;
   std::unique_ptr<kv::RawCuts> cuts_;
   std::unique_ptr<placement::Placement> placement_;
-  std::unique_ptr<placement::TimestampRelay> timestamps_;
   std::unique_ptr<kv::TxnKv> txn_;
   std::unique_ptr<schedule::RegionSplitter> splitter_;
   std::shared_ptr<schedule::RegionMerger> merger_;

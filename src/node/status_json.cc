@@ -46,7 +46,7 @@ std::string_view RoleName(store::PeerRole role) {
 Json HotJson(const StatusParts& parts) {
   Json all = Json::array();
   for (const schedule::HotRange& range : parts.hot) {
-    const std::optional<placement::Route> route = parts.placement.FindRoute(range.region);
+    const std::optional<placement::Route> route = parts.placement.regions().FindRoute(range.region);
     if (!route) continue;
     all.push_back({{"region", range.region.value()},
                    {"start_key", Escaped(route->region.start_key)},
@@ -157,7 +157,8 @@ std::string StatusJson(const StatusParts& parts) {
   const bool is_newest = version >= placement::cluster_version::kNewest;
   json["health"] = ParseJson<Json>(parts.health_json);
   json["cluster_version"] = version;
-  json["cluster_version_held_by"] = is_newest ? "" : parts.placement.AgreedVersion().held_by;
+  json["cluster_version_held_by"] =
+      is_newest ? "" : parts.placement.store_tracker().AgreedVersion().held_by;
   json["members"] = Json::array();
   for (const placement::StoreStatus& store : parts.placement.Stores()) {
     Json member = {{"store_id", store.info.id.value()},

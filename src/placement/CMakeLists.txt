@@ -1,53 +1,73 @@
 rutile_library(placement
   SOURCES
     change_setting.cc
+    cluster/heartbeats.cc
+    cluster/membership.cc
+    cluster/region_directory.cc
     cluster/region_heartbeats.cc
+    cluster/region_report.cc
     cluster/replacement.cc
     cluster/route_table.cc
     cluster/store_report.cc
+    cluster/store_tracker.cc
+    cluster/version_raiser.cc
     command.cc
     command_limits.cc
     etcd/apply.cc
     etcd/budget.cc
     etcd/commands.cc
     etcd/lease_clock.cc
+    etcd/lessor.cc
     etcd/values.cc
     etcd/watch_feed.cc
     etcd/watchers.cc
     group/leader_relay.cc
+    group/leadership.cc
+    group/proposer.cc
     keyspace/keyspace.cc
     keyspace/keyspace_gc.cc
     placement.cc
-    placement_leader.cc
-    placement_nodes.cc
-    placement_version.cc
     settings.cc
     state.cc
     state_machine.cc
+    tso/clock_sync.cc
     tso/cluster_clock.cc
     tso/timestamp_oracle.cc
     tso/timestamp_relay.cc
+    tso/tso.cc
     tso/wall_clocks.cc
   DEPS base codec engine env store)
 
 rutile_test(placement
   SOURCES
+    cluster/heartbeats_test.cc
+    cluster/membership_test.cc
+    cluster/region_directory_test.cc
     cluster/region_heartbeats_test.cc
+    cluster/region_report_test.cc
     cluster/replacement_test.cc
     cluster/route_table_test.cc
     cluster/store_report_test.cc
+    cluster/store_tracker_test.cc
+    cluster/version_raiser_test.cc
     command_limits_test.cc
     etcd/apply_test.cc
     etcd/commands_test.cc
     etcd/lease_clock_test.cc
+    etcd/lessor_test.cc
     etcd/persistent_set_test.cc
     etcd/values_test.cc
     etcd/watch_feed_test.cc
+    etcd/watchers_test.cc
     group/leader_relay_test.cc
+    group/leadership_test.cc
+    group/proposer_test.cc
     keyspace/keyspace_test.cc
     state_machine_test.cc
+    tso/clock_sync_test.cc
     tso/cluster_clock_test.cc
     tso/timestamp_oracle_test.cc
     tso/timestamp_relay_test.cc
+    tso/tso_test.cc
     tso/wall_clocks_test.cc
   DEPS placement)

@@ -35,10 +35,11 @@ void ChangeSetting(Placement& placement, std::string name, SettingChange change,
                    UniqueFunction<void(Status)> done) {
   const std::shared_ptr<SettingErrand> errand(
       new SettingErrand{placement, std::move(name), std::move(change), std::move(done)});
-  placement.ReachVersion(cluster_version::kSettings, [errand](const Status& reached) {
-    if (!reached.ok()) return errand->done(reached);
-    AttemptChange(errand);
-  });
+  placement.version_raiser().ReachVersion(cluster_version::kSettings,
+                                          [errand](const Status& reached) {
+                                            if (!reached.ok()) return errand->done(reached);
+                                            AttemptChange(errand);
+                                          });
 }
 
 }  // namespace rutile::placement

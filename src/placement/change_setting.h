@@ -14,7 +14,7 @@ namespace rutile::placement {
 using SettingChange = std::function<Result<std::optional<std::string>>(const Settings& now)>;
 
 // Changes one setting, so that no change of somebody else is lost. Errors are those of `change`,
-// and as for Placement::ReachVersion() and Placement::Execute().
+// and as for VersionRaiser::ReachVersion() and Placement::Execute().
 void ChangeSetting(Placement& placement, std::string name, SettingChange change,
                    UniqueFunction<void(Status)> done);
 

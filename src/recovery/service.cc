@@ -55,7 +55,8 @@ void AddNodes(node::Node& node, Duration uptime, SurveyResponse* out) {
     add(one.info, one.state == placement::StoreState::kGone, one.silent_for.value_or(uptime));
   }
   // A stale replica of placement does not know the nodes that joined later. They still report.
-  for (const placement::StoreInfo& info : node.placement().Reporters()) add(info, false, uptime);
+  for (const placement::StoreInfo& info : node.placement().store_tracker().Reporters())
+    add(info, false, uptime);
 }
 
 void AddReplica(const store::ReplicaStatus& in, SurveyResponse::Replica* out) {
@@ -81,7 +82,7 @@ void AddKnownRegions(node::Node& node, SurveyResponse* out) {
     added->set_region(store::EncodeRegion(tombstone.last));
     added->set_peer_id(tombstone.peer.value());
   }
-  for (const placement::Route& route : node.placement().ScanRoutes("", "", 0)) {
+  for (const placement::Route& route : node.placement().regions().ScanRoutes("", "", 0)) {
     // A route without a leader is only a founder's guess from the start of the cluster.
     if (!route.leader) continue;
     SurveyResponse::Route* added = out->add_routes();
@@ -99,7 +100,7 @@ void AddKnownRegions(node::Node& node, SurveyResponse* out) {
 void Probe(node::Node& node, RegionId region, SurveyResponse::Replica* out,
            const std::shared_ptr<Join>& join) {
   if (region == store::kPlacementRegion) {
-    return node.placement().GetTimestamps(
+    return node.placement().tso().GetTimestamps(
         1, [out, join](const Result<placement::Timestamp>& got) { out->set_serves(got.ok()); });
   }
   node.store().CatchUp(region, [out, join](const std::optional<store::RegionError>& error) {

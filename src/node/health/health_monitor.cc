@@ -98,10 +98,10 @@ void HealthMonitor::SurveyPage(const Page& page) {
   const Instant now = parts_.clock.Now();
   for (std::size_t i = 0; i < page.gates.size(); ++i) {
     if (!page.replicas[i]) continue;
-    cursor_->data_bytes += parts_.placement.BytesOf(page.gates[i].region->id);
+    cursor_->data_bytes += parts_.placement.regions().BytesOf(page.gates[i].region->id);
     const store::ReplicaStatus& replica = *page.replicas[i];
     survey_.AddReplica(replica, page.gates[i].whole,
-                       parts_.placement.FindRoute(replica.region.start_key), now);
+                       parts_.placement.regions().FindRoute(replica.region.start_key), now);
   }
   cursor_->replicas_after.reset();
   if (page.gates.size() == page.limit) cursor_->replicas_after = page.gates.back().region->id;
@@ -116,7 +116,7 @@ void HealthMonitor::SurveyPage(const Page& page) {
 
 void HealthMonitor::SurveyRoutes(std::size_t limit) {
   const std::vector<placement::Route> routes =
-      parts_.placement.ScanRoutes(*cursor_->routes_from, "", limit);
+      parts_.placement.regions().ScanRoutes(*cursor_->routes_from, "", limit);
   const Instant now = parts_.clock.Now();
   for (const placement::Route& route : routes) {
     survey_.AddRoute(route, parts_.store.Gate(route.region.id), now);

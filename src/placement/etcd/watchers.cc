@@ -35,6 +35,14 @@ void ValueWatchers::Wake() {
   });
 }
 
+void ValueWatchers::Tick(Instant now, bool has_leader) {
+  Wake();
+  if (has_leader || leaderless_since_ == Instant()) leaderless_since_ = now;
+  if (now - leaderless_since_ < kLeaderlessTimeout) return;
+  leaderless_since_ = now;
+  TellLeaderLost();
+}
+
 void ValueWatchers::TellLeaderLost() {
   executor_.Post([this] {
     for (const std::shared_ptr<ValueWatcher>& watcher : Living()) watcher->OnLeaderLost();

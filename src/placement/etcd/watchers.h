@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "base/mutex.h"
+#include "base/time.h"
 #include "env/env.h"
 
 namespace rutile::placement {
@@ -29,13 +30,22 @@ class ValueWatchers {
   // `watcher` is told for as long as it lives.
   void Add(std::weak_ptr<ValueWatcher> watcher);
   void Wake();
-  void TellLeaderLost();
+
+  // Wakes the watchers, and reports the loss of the leader to them after each kLeaderlessTimeout
+  // without one. The owner calls it periodically, always on the same executor.
+  void Tick(Instant now, bool has_leader);
+
+  // This is longer than an election takes.
+  static constexpr Duration kLeaderlessTimeout = Seconds(5);
 
  private:
+  void TellLeaderLost();
   // Those that live.
   std::vector<std::shared_ptr<ValueWatcher>> Living();
 
   Executor& executor_;
+  // When Tick() last saw a leader or reported its loss. It is zero before the first call.
+  Instant leaderless_since_ = {};
   Mutex mutex_;
   bool waking_ GUARDED_BY(mutex_) = false;
   std::vector<std::weak_ptr<ValueWatcher>> watchers_ GUARDED_BY(mutex_);

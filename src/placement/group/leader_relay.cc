@@ -28,6 +28,16 @@ std::string EncodeRelayed(RelayMessage kind, std::uint64_t id, std::uint8_t what
 
 }  // namespace
 
+Result<std::string> ToResult(LeaderAnswer answer) {
+  switch (answer.fate) {
+    case Fate::kDone: return std::move(answer.text);
+    case Fate::kNotDone:
+    case Fate::kRefused: return Status(Code::kUnavailable, answer.text);
+    case Fate::kUnknown: break;
+  }
+  return Status(Code::kDeadlineExceeded, "the outcome is unknown: " + answer.text);
+}
+
 void LeaderRelay::Ask(LeaderQuestion question, Done done) {
   Try(std::make_shared<Errand>(Errand{.question = std::move(question),
                                       .until = parts_.clock.Now() + kPatience,

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <charconv>
 #include <cstddef>
 #include <cstdint>
 #include <deque>
@@ -14,6 +15,7 @@
 
 #include "base/ids.h"
 #include "base/mutex.h"
+#include "base/status.h"
 #include "base/task.h"
 #include "base/time.h"
 #include "env/env.h"
@@ -43,6 +45,18 @@ struct LeaderAnswer {
   Fate fate = Fate::kUnknown;
   std::string text = {};
 };
+
+// Returns the answer's result. kUnavailable means that the request was not executed, and
+// kDeadlineExceeded that its outcome is unknown.
+Result<std::string> ToResult(LeaderAnswer answer);
+
+// Parses the decimal number in a question or an answer. Returns zero if there is none.
+template <class T>
+T ParseRelayedNumber(std::string_view text) {
+  T number = 0;
+  std::from_chars(text.data(), text.data() + text.size(), number);
+  return number;
+}
 
 // Brings questions to placement's leader, wherever it is, and finds the next one while there is
 // none or it has changed. Between nodes they go by datagrams, which may be lost;

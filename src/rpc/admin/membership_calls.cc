@@ -133,11 +133,11 @@ class JoinCall : public std::enable_shared_from_this<JoinCall> {
     response_->set_warning(WarningOf(stores_, placement_.self(), request_));
     // This needs no quorum, so the node also learns what is wrong when there is none.
     if (const Status planned = Plan(); !planned.ok()) return Fail(planned);
-    placement_.ReachVersion(placement::cluster_version::kMoves,
-                            [self = shared_from_this()](const Status& reached) {
-                              if (!reached.ok()) return self->Retry(reached);
-                              self->info_.id.IsZero() ? self->GetId() : self->ExecuteFrom(0);
-                            });
+    placement_.version_raiser().ReachVersion(
+        placement::cluster_version::kMoves, [self = shared_from_this()](const Status& reached) {
+          if (!reached.ok()) return self->Retry(reached);
+          self->info_.id.IsZero() ? self->GetId() : self->ExecuteFrom(0);
+        });
   }
 
  private:

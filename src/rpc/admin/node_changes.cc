@@ -60,7 +60,7 @@ std::string WhyNot(const Placement& placement, const std::vector<StoreStatus>& s
 }
 
 void Execute(Placement& placement, placement::Command command, UniqueFunction<void(Status)> done) {
-  placement.ReachVersion(
+  placement.version_raiser().ReachVersion(
       placement::cluster_version::kMoves, [&placement, command = std::move(command),
                                            done = std::move(done)](const Status& reached) mutable {
         if (!reached.ok()) return done(reached);

@@ -21,7 +21,7 @@ std::optional<std::vector<store::Region>> AllKnownRegions(node::Node& node) {
   if (!gate || gate->region->IsWaiting()) return std::nullopt;
   std::vector<store::Region> regions = {*gate->region};
   std::string end;
-  for (placement::Route& route : node.placement().ScanRoutes("", "", 0)) {
+  for (placement::Route& route : node.placement().regions().ScanRoutes("", "", 0)) {
     if (route.region.start_key != end) return std::nullopt;
     end = route.region.end_key;
     regions.push_back(std::move(route.region));

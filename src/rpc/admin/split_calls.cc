@@ -34,7 +34,7 @@ constexpr int kMostTries = 400;
 void AwaitNews(const placement::Placement& placement, Executor& executor,
                std::vector<RegionId> regions, Task then, int tries = kMostTries) {
   const auto is_known = [&placement](RegionId id) {
-    const std::optional<placement::Route> route = placement.FindRoute(id);
+    const std::optional<placement::Route> route = placement.regions().FindRoute(id);
     return route && route->leader;
   };
   if (tries == 0 || std::ranges::all_of(regions, is_known)) return then();
@@ -55,7 +55,7 @@ class Scatter {
   void Run(const std::vector<RegionId>& ids, Done done) const {
     AwaitNews(placement_, regions_->executor(), ids,
               [self = *this, ids, done = std::move(done)]() mutable {
-                self.placement_.Scatter(ids);
+                self.placement_.heartbeats().Scatter(ids);
                 self.MoveAll(ids, std::move(done));
               });
   }
@@ -91,7 +91,7 @@ class Scatter {
   }
 
   void Move(RegionId id, std::function<void(Status)> done) const {
-    const std::optional<placement::Route> route = placement_.FindRoute(id);
+    const std::optional<placement::Route> route = placement_.regions().FindRoute(id);
     if (!route || !route->leader) {
       return done(Status(Code::kUnavailable, "nobody is known to lead it"));
     }
@@ -188,7 +188,8 @@ void DescribeOperator(const placement::Placement& placement, RegionId region,
     response->set_desc("remove-peer");
   } else {
     // Clients wait for an operator with the first name.
-    response->set_desc(placement.ToScatter().contains(region) ? "scatter-region" : "move-peer");
+    response->set_desc(placement.regions().ToScatter().contains(region) ? "scatter-region"
+                                                                        : "move-peer");
   }
 }
 
@@ -247,7 +248,7 @@ void RegisterSplitCalls(placement::Placement& placement,
       methods, cluster, service + "GetOperator",
       [&placement](const auto& request, auto* response, Done done) {
         response->set_region_id(request.region_id());
-        if (!placement.FindRoute(RegionId(request.region_id()))) {
+        if (!placement.regions().FindRoute(RegionId(request.region_id()))) {
           SetHeaderError(pdpb::REGION_NOT_FOUND,
                          "there is no region " + std::to_string(request.region_id()), response);
         } else {

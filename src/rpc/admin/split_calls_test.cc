@@ -132,7 +132,7 @@ TEST_F(SplitCallsTest, ScatteredRegionsNeedNoWaiting) {
 }
 
 TEST_F(SplitCallsTest, AMoveThatIsUnderWayIsARunningOperator) {
-  const RegionId region = node_.placement().FindRoute("")->region.id;
+  const RegionId region = node_.placement().regions().FindRoute("")->region.id;
   // Moves need a cluster version, which the silent store below would hold back.
   const placement::RaiseClusterVersion raise{placement::cluster_version::kMoves};
   ASSERT_TRUE(AwaitCommand(node_.placement(), raise).ok());

@@ -122,7 +122,7 @@ Json RegionJson(const Placement& placement, const Route& route) {
   json["leader"] = route.leader ? PeerJson(*route.leader) : Json::object();
   json["written_bytes"] = 0;  // Nobody counts them by region.
   json["read_bytes"] = 0;
-  json["approximate_size"] = placement.SizeOf(region.id);
+  json["approximate_size"] = placement.regions().SizeOf(region.id);
   json["approximate_keys"] = 0;
   return json;
 }
@@ -194,7 +194,7 @@ std::string PdRegionStats(const Placement& placement, const std::vector<Route>& 
   std::uint64_t mib = 0, empty = 0;
   std::map<std::string, std::uint64_t> leaders, peers, leader_mib, peer_mib;
   for (const Route& route : routes) {
-    const std::uint32_t size = placement.SizeOf(route.region.id);
+    const std::uint32_t size = placement.regions().SizeOf(route.region.id);
     mib += size;
     if (size == 0) ++empty;
     for (const store::Peer& peer : route.region.peers) {

@@ -46,7 +46,7 @@ Result<HttpResponse> GetRegionById(const placement::Placement& placement,
   RUTILE_ASSIGN_OR_RETURN(const std::uint64_t id,
                           ParseUnsignedParam("the region id", request.captures[0]));
   if (id == 0) return HttpMessage(400, "[PD:region:ErrRegionInvalidID]invalid region id");
-  const std::optional<placement::Route> route = placement.FindRoute(RegionId(id));
+  const std::optional<placement::Route> route = placement.regions().FindRoute(RegionId(id));
   if (route) return HttpResponse{.body = PdRegion(placement, *route)};
   return HttpMessage(404,
                      "[PD:region:ErrRegionNotFound]region " + std::to_string(id) + " not found");
@@ -57,7 +57,7 @@ Result<HttpResponse> GetRegionByKey(const placement::Placement& placement,
   // PD decodes this part of the path like a query, so '+' stands for a space.
   RUTILE_ASSIGN_OR_RETURN(std::string text, UnescapeQuery(request.captures[0]));
   RUTILE_ASSIGN_OR_RETURN(const std::string key, DecodeKeyParam(request, std::move(text)));
-  const std::optional<placement::Route> route = placement.FindRoute(key);
+  const std::optional<placement::Route> route = placement.regions().FindRoute(key);
   if (route) return HttpResponse{.body = PdRegion(placement, *route)};
   return HttpMessage(404, "[PD:region:ErrRegionNotFound]region not found");
 }
@@ -69,7 +69,8 @@ Result<HttpResponse> ListRegionsInRange(const placement::Placement& placement,
   RUTILE_ASSIGN_OR_RETURN(const std::string end,
                           DecodeKeyParam(request, request.Param("end_key").value_or("")));
   RUTILE_ASSIGN_OR_RETURN(const std::size_t limit, ParseRegionLimit(request));
-  return HttpResponse{.body = PdRegions(placement, placement.ScanRoutes(start, end, limit))};
+  return HttpResponse{.body =
+                          PdRegions(placement, placement.regions().ScanRoutes(start, end, limit))};
 }
 
 Result<HttpResponse> ListRegionsOfStore(const placement::Placement& placement,
@@ -81,7 +82,7 @@ Result<HttpResponse> ListRegionsOfStore(const placement::Placement& placement,
   if (type != "all" && type != "leader" && type != "follower" && type != "learner") {
     return HttpMessage(400, "type must be all, leader, follower or learner, not '" + type + "'");
   }
-  std::vector<placement::Route> routes = placement.ScanRoutes("", "", 0);
+  std::vector<placement::Route> routes = placement.regions().ScanRoutes("", "", 0);
   std::erase_if(routes, [&](const placement::Route& route) {
     const store::Peer* peer = route.region.PeerOn(StoreId(id));
     if (peer == nullptr) return true;
@@ -98,7 +99,8 @@ Result<HttpResponse> GetRegionStats(const placement::Placement& placement,
                           DecodeKeyParam(request, request.Param("start_key").value_or("")));
   RUTILE_ASSIGN_OR_RETURN(const std::string end,
                           DecodeKeyParam(request, request.Param("end_key").value_or("")));
-  return HttpResponse{.body = PdRegionStats(placement, placement.ScanRoutes(start, end, 0))};
+  return HttpResponse{.body =
+                          PdRegionStats(placement, placement.regions().ScanRoutes(start, end, 0))};
 }
 
 }  // namespace
@@ -115,7 +117,7 @@ void AddPdRegionRoutes(PdApi& api, const placement::Placement& placement) {
   get("regions/store/{}", ListRegionsOfStore);
   get("stats/region", GetRegionStats);
   api.Get("regions", [&placement](const HttpRequest&) {
-    return HttpResponse{.body = PdRegions(placement, placement.ScanRoutes("", "", 0))};
+    return HttpResponse{.body = PdRegions(placement, placement.regions().ScanRoutes("", "", 0))};
   });
 }
 

@@ -104,7 +104,7 @@ class TestNode {
     while (!served()) {
     }
     const auto routed = [this] {
-      const auto route = placement().FindRoute("");
+      const auto route = placement().regions().FindRoute("");
       return route && route->leader;
     };
     while (!routed()) std::this_thread::yield();

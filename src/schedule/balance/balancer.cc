@@ -151,7 +151,8 @@ void Balancer::Tend() {
   }
   const std::shared_ptr<const placement::State> state = parts_.placement.View();
   history_.Observe(
-      state->moves, [this](RegionId region) { return parts_.placement.FindRoute(region); }, now);
+      state->moves,
+      [this](RegionId region) { return parts_.placement.regions().FindRoute(region); }, now);
   if (!leads || state->cluster_version < placement::cluster_version::kMoves) return;
   GoOn(*state);
   TendPlacement();
@@ -215,7 +216,7 @@ void Balancer::GoOn(const placement::State& state) {
     if (stays && !IsDead(store)) nodes.kept.insert(store.info.id);
   }
   for (const auto& [region, move] : state.moves) {
-    const std::optional<Route> route = parts_.placement.FindRoute(region);
+    const std::optional<Route> route = parts_.placement.regions().FindRoute(region);
     // Without a route it was merged into another.
     bool is_done = !route && tenure_.length() > kGetToKnow;
     if (const auto order = route ? NextStep(*route, move, nodes, &is_done) : std::nullopt) {
@@ -332,8 +333,8 @@ void Balancer::Welcome(const DrawnCluster& drawn) {
 }
 
 void Balancer::Mark(DrawnCluster* drawn) const {
-  const std::set<RegionId> busy = parts_.placement.BusyOfLate(),
-                           to_scatter = parts_.placement.ToScatter();
+  const std::set<RegionId> busy = parts_.placement.regions().BusyOfLate(),
+                           to_scatter = parts_.placement.regions().ToScatter();
   const bool merges =
       options_.merge_after > Duration() && parts_.region_bytes > 0 && drawn->has_all_keys &&
       parts_.placement.View()->cluster_version >= placement::cluster_version::kManyRegions;

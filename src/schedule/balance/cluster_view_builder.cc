@@ -87,7 +87,7 @@ void CountShares(const placement::Placement& placement, DrawnCluster* drawn) {
   drawn->shares.resize(drawn->stores.size());
   for (std::size_t i = 0; i < drawn->regions.size(); ++i) {
     const Picture::Region& region = drawn->picture.regions[i];
-    const std::uint64_t bytes = placement.BytesOf(drawn->regions[i].region.id);
+    const std::uint64_t bytes = placement.regions().BytesOf(drawn->regions[i].region.id);
     for (const Picture::StoreIndex store : region.replicas()) {
       ++drawn->shares[store].regions;
       drawn->shares[store].bytes += bytes;
@@ -112,7 +112,7 @@ DrawnCluster DrawCluster(const placement::Placement& placement, Duration dead_af
   const std::shared_ptr<const placement::State> state = placement.View();
   DrawnCluster drawn{.picture = {.voters = placement.replicas()},
                      .stores = placement.Stores(/*with_gone=*/true),
-                     .regions = placement.ScanRoutes("", "", 0)};
+                     .regions = placement.regions().ScanRoutes("", "", 0)};
   // Regions may still count on one that was lost with all that it had.
   std::set<StoreId> used;
   for (const Route& route : drawn.regions) {
@@ -137,9 +137,9 @@ DrawnCluster DrawCluster(const placement::Placement& placement, Duration dead_af
                                  .from = place(move->second.from),
                                  .to = place(move->second.to)});
     }
-    const std::uint32_t size_mib = placement.SizeOf(route.region.id);
+    const std::uint32_t size_mib = placement.regions().SizeOf(route.region.id);
     drawn.picture.regions.push_back(
-        DrawRegion(route, size_mib, placement.LoadOf(route.region.id), &drawn));
+        DrawRegion(route, size_mib, placement.regions().LoadOf(route.region.id), &drawn));
   }
   drawn.has_all_keys = end == "" && !drawn.regions.empty();
   CountShares(placement, &drawn);

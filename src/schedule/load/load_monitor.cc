@@ -33,7 +33,7 @@ void LoadWatch::Look() {
   Start();
   const std::uint64_t requests = parts_.requests_so_far();
   constexpr auto kSeconds = static_cast<std::uint64_t>(kEvery / Seconds(1));
-  parts_.placement.SetLoad(
+  parts_.placement.heartbeats().SetLoad(
       {.requests_per_second = (requests - std::exchange(requests_, requests)) / kSeconds,
        .write_p99_us = TakeP99Micros(parts_.write_time, &writes_),
        .read_p99_us = TakeP99Micros(parts_.read_time, &reads_)});
@@ -69,7 +69,7 @@ void LoadWatch::TellRegions(const std::vector<HotRange>& hot) {
     requests[range.region] = std::max(requests[range.region], alike);
   }
   std::map<RegionId, std::uint32_t> busy;
-  placement::Placement::RegionNumbers told;
+  placement::RegionNumbers told;
   for (const auto& [id, count] : requests) {
     const std::optional<store::GateState> gate = parts_.store.Gate(id);
     if (!gate || !gate->is_leader || id < store::kFirstUserRegion) continue;
@@ -80,7 +80,7 @@ void LoadWatch::TellRegions(const std::vector<HotRange>& hot) {
     if (smooth > 0 || before > 0) told[id] = smooth;
   }
   a_second_ = std::move(busy);
-  if (!told.empty()) parts_.placement.TellLoads(told);
+  if (!told.empty()) parts_.placement.heartbeats().TellLoads(told);
 }
 
 std::vector<placement::NodeLoad> LoadWatch::History() const {

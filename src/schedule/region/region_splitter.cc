@@ -41,7 +41,7 @@ void RegionSplitter::Look() {
     sizes_.push_back({.region = id, .applied = gate.applied, .kib = kib});
     if (is_due || kib >= 1024) told.emplace_hint(told.end(), id, kib);
   }
-  parts_.placement.TellSizes(told);
+  parts_.placement.heartbeats().TellSizes(told);
 }
 
 std::uint32_t RegionSplitter::MeasureAndSplit(const store::Region& region) {
@@ -114,14 +114,14 @@ void RegionSplitter::Try(ErrandPtr errand) {
     return;
   }
   const std::uint64_t ids = store::IdsForSplit(*gate->region, errand->keys.size());
-  parts_.placement.ReachVersion(placement::cluster_version::kSplits,
-                                [this, errand = std::move(errand), ids](const Status& reached) {
-                                  if (!reached.ok()) return errand->done(reached);
-                                  const RegionId region = errand->header.region;
-                                  kv::HandLocksOver(parts_.store, parts_.scheduler, parts_.executor,
-                                                    region,
-                                                    [this, errand, ids] { GetIds(errand, ids); });
-                                });
+  parts_.placement.version_raiser().ReachVersion(
+      placement::cluster_version::kSplits,
+      [this, errand = std::move(errand), ids](const Status& reached) {
+        if (!reached.ok()) return errand->done(reached);
+        const RegionId region = errand->header.region;
+        kv::HandLocksOver(parts_.store, parts_.scheduler, parts_.executor, region,
+                          [this, errand, ids] { GetIds(errand, ids); });
+      });
 }
 
 void RegionSplitter::GetIds(ErrandPtr errand, std::uint64_t count) {
@@ -146,7 +146,7 @@ void RegionSplitter::Ask(const ErrandPtr& errand) {
       std::vector<RegionId> born;
       // Not the last one: more may be split off, and that would have to wait for its move.
       for (std::size_t i = 0; i + 1 < parts->size(); ++i) born.push_back((*parts)[i].id);
-      parts_.placement.Scatter(born);
+      parts_.placement.heartbeats().Scatter(born);
     }
     const auto* status = std::get_if<Status>(&outcome);
     const bool may_pass = status != nullptr && status->code() == Code::kUnavailable;

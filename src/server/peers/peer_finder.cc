@@ -100,7 +100,7 @@ void PeerFinder::TakeAnswer(const JoinResponse& answer,
     if (node.store_id() == answer.responder_store_id()) {
       RUTILE_LOG(parts_.logger, kInfo, "found a node at a new address", {"node", known->info.name},
                  {"old_address", known->info.address}, {"address", node.address()});
-      parts_.placement.LearnAddress(known->info.id, node.address());
+      parts_.placement.membership().LearnAddress(known->info.id, node.address());
     } else if (hints_.insert(node.address()).second && !asked_.contains(node.address())) {
       next_round_ = std::min(next_round_, parts_.clock.Now() + kMinFinderBackoff);
     }

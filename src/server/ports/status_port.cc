@@ -25,7 +25,8 @@ Result<std::unique_ptr<rpc::HttpStatusServer>> OpenStatusPort(const std::string&
       rpc::HttpStatusServer::Start(listen, node, is_serving, metrics,
                                    /*is_encrypted=*/security.has_tls(), extras));
   const std::string& node_address = node.cluster().Find(node.identity().store)->address;
-  node.placement().SetStatusAddress(ReachableAddress(listen, http->port(), node_address));
+  node.placement().heartbeats().SetStatusAddress(
+      ReachableAddress(listen, http->port(), node_address));
   return http;
 }
 

@@ -61,12 +61,12 @@ void FillTime(Placement& placement, const View& view, const etcd::LeaseTimeToLiv
       return true;
     });
   }
-  placement.GetLeaseTime(request.id(),
-                         [response, done = std::move(done)](Result<std::int64_t> seconds) mutable {
-                           if (!seconds.ok()) return done(ToEtcdStatus(seconds.status()));
-                           response->set_ttl(seconds.value());
-                           done();
-                         });
+  placement.lessor().GetLeaseTime(
+      request.id(), [response, done = std::move(done)](Result<std::int64_t> seconds) mutable {
+        if (!seconds.ok()) return done(ToEtcdStatus(seconds.status()));
+        response->set_ttl(seconds.value());
+        done();
+      });
 }
 
 void TimeToLive(Placement& placement, const etcd::LeaseTimeToLiveRequest& request,
@@ -118,7 +118,7 @@ class Renewals : public std::enable_shared_from_this<Renewals> {
     etcd::LeaseKeepAliveResponse response;
     FillHeader(placement_, placement_.View()->values.revision(), response.mutable_header());
     response.set_id(id);
-    placement_.RenewLease(
+    placement_.lessor().RenewLease(
         id, [self = shared_from_this(), response](const Result<std::int64_t>& seconds) mutable {
           if (!seconds.ok()) return self->sender_->Finish(ToEtcdStatus(seconds.status()));
           response.set_ttl(seconds.value());

@@ -313,7 +313,7 @@ TEST(EtcdUpgrade, NobodyWritesWhatWouldStopANodeOfAnEarlierVersion) {
     return false;
   };
   for (TestNode* node : {&one, &two}) {
-    node->placement().OnReport(report);
+    node->placement().heartbeats().OnReport(report);
     while (!is_heard(*node)) std::this_thread::yield();
   }
 
@@ -328,7 +328,7 @@ TEST(EtcdUpgrade, NobodyWritesWhatWouldStopANodeOfAnEarlierVersion) {
   EXPECT_TRUE(put.empty());
   // The third node is of this version, too.
   for (TestNode* node : {&one, &two}) {
-    node->placement().OnReport(placement::Encode(placement::NodeNews{
+    node->placement().heartbeats().OnReport(placement::Encode(placement::NodeNews{
         .store = third, .cluster_version = placement::cluster_version::kNewest}));
   }
   EXPECT_TRUE(put.Take());

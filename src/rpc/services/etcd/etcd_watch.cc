@@ -244,7 +244,7 @@ void RegisterEtcdWatches(Placement& placement, const Clock& clock, Methods* meth
       "/etcdserverpb.Watch/Watch",
       [&placement, &clock](const std::string&, std::shared_ptr<transport::StreamSender> sender) {
         auto watches = std::make_shared<Watches>(placement, clock, std::move(sender));
-        placement.WatchValues(watches);
+        placement.watchers().Add(watches);
         return std::make_unique<WatchStream>(std::move(watches));
       });
 }

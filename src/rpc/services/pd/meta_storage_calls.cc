@@ -171,7 +171,7 @@ void RegisterMetaStorageCalls(Placement& placement, Methods* methods) {
       service + "Watch",
       [&placement](const std::string&, std::shared_ptr<transport::StreamSender> sender) {
         auto watch = std::make_shared<MetaWatch>(placement, std::move(sender));
-        placement.WatchValues(watch);
+        placement.watchers().Add(watch);
         return std::make_unique<MetaWatchStream>(std::move(watch));
       });
 }

@@ -72,8 +72,8 @@ void ScanRegions(const Placement& placement, const pdpb::ScanRegionsRequest& req
                  pdpb::ScanRegionsResponse* response, Done done) {
   Status status = CheckRange(request.start_key(), request.end_key());
   if (!status.ok()) return done(std::move(status));
-  for (const Route& route :
-       placement.ScanRoutes(request.start_key(), request.end_key(), Limit(request.limit()))) {
+  for (const Route& route : placement.regions().ScanRoutes(request.start_key(), request.end_key(),
+                                                           Limit(request.limit()))) {
     pdpb::Region* region = response->add_regions();
     FillRoute(route, region);
     *response->add_region_metas() = region->region();
@@ -109,7 +109,7 @@ void BatchScanRegions(const Placement& placement, const pdpb::BatchScanRegionsRe
     // One more, as the first may be the last one's.
     const std::size_t wanted = limit == 0 ? 0 : limit - found + 1;
     const std::vector<Route> routes =
-        placement.ScanRoutes(range.start_key(), range.end_key(), wanted);
+        placement.regions().ScanRoutes(range.start_key(), range.end_key(), wanted);
     if (request.contain_all_key_range() && (wanted == 0 || routes.size() < wanted) &&
         !CoversRange(routes, range.start_key(), range.end_key())) {
       response->clear_regions();
@@ -216,14 +216,14 @@ void PlacementService::RegisterIds(Methods* methods) {
   methods->HandleStream<pdpb::TsoRequest>(
       service + "Tso", [this](const std::string&, std::shared_ptr<transport::StreamSender> sender) {
         return NewTsoStream(
-            [this](std::uint32_t count, Placement::TimestampDone done) {
-              placement_.GetTimestamps(count, std::move(done));
+            [this](std::uint32_t count, placement::TimestampDone done) {
+              placement_.tso().GetTimestamps(count, std::move(done));
             },
             placement_.cluster(), std::move(sender));
       });
   HandlePlacementCall<pdpb::GetMinTSRequest, pdpb::GetMinTSResponse>(
       methods, cluster, service + "GetMinTS", [this](const auto&, auto* response, Done done) {
-        placement_.GetTimestamps(
+        placement_.tso().GetTimestamps(
             1, [response, done = std::move(done)](Result<placement::Timestamp> result) mutable {
               if (!result.ok()) return done(result.status());
               response->mutable_timestamp()->set_physical(
@@ -274,19 +274,19 @@ void PlacementService::RegisterRoutes(Methods* methods) {
   HandlePlacementCall<pdpb::GetRegionRequest, pdpb::GetRegionResponse>(
       methods, cluster, service + "GetRegion",
       [this](const pdpb::GetRegionRequest& request, auto* response, Done done) {
-        AnswerRoute(placement_.FindRoute(request.region_key()), response);
+        AnswerRoute(placement_.regions().FindRoute(request.region_key()), response);
         done();
       });
   HandlePlacementCall<pdpb::GetRegionRequest, pdpb::GetRegionResponse>(
       methods, cluster, service + "GetPrevRegion",
       [this](const pdpb::GetRegionRequest& request, auto* response, Done done) {
-        AnswerRoute(placement_.FindRouteBefore(request.region_key()), response);
+        AnswerRoute(placement_.regions().FindRouteBefore(request.region_key()), response);
         done();
       });
   HandlePlacementCall<pdpb::GetRegionByIDRequest, pdpb::GetRegionResponse>(
       methods, cluster, service + "GetRegionByID",
       [this](const pdpb::GetRegionByIDRequest& request, auto* response, Done done) {
-        AnswerRoute(placement_.FindRoute(RegionId(request.region_id())), response);
+        AnswerRoute(placement_.regions().FindRoute(RegionId(request.region_id())), response);
         done();
       });
   methods->HandleStream<pdpb::QueryRegionRequest>(

@@ -364,7 +364,7 @@ TEST(PlacementTime, DoesNotLeapWhereLeadersFollowEachOtherAtOnce) {
     do {
       last.node().store().TransferLeadership(store::kPlacementRegion, peer);
       next.AwaitLeaders();
-      next.placement().GetTimestamps(
+      next.placement().tso().GetTimestamps(
           1, [&](const Result<placement::Timestamp>& result) { granted.Put(result.ok()); });
     } while (!granted.Take());
   };

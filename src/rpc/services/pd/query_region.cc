@@ -30,13 +30,13 @@ pdpb::QueryRegionResponse Answer(const Placement& placement,
   pdpb::QueryRegionResponse response;
   response.mutable_header()->set_cluster_id(placement.cluster().value());
   for (const std::string& key : request.keys()) {
-    response.add_key_id_map(AddRegion(placement.FindRoute(key), &response));
+    response.add_key_id_map(AddRegion(placement.regions().FindRoute(key), &response));
   }
   for (const std::string& key : request.prev_keys()) {
-    response.add_prev_key_id_map(AddRegion(placement.FindRouteBefore(key), &response));
+    response.add_prev_key_id_map(AddRegion(placement.regions().FindRouteBefore(key), &response));
   }
   for (const std::uint64_t id : request.ids()) {
-    AddRegion(placement.FindRoute(RegionId(id)), &response);
+    AddRegion(placement.regions().FindRoute(RegionId(id)), &response);
   }
   return response;
 }

@@ -222,8 +222,8 @@ void RaiseExternalTimestamp(Placement& placement, std::uint64_t wanted, const St
 }
 
 void SetExternalTimestamp(Placement& placement, std::uint64_t wanted, Done done) {
-  placement.GetTimestamps(1, [&placement, wanted,
-                              done = std::move(done)](Result<placement::Timestamp> now) mutable {
+  placement.tso().GetTimestamps(1, [&placement, wanted, done = std::move(done)](
+                                       Result<placement::Timestamp> now) mutable {
     if (!now.ok()) return done(now.status());
     if (wanted == 0 || wanted > now.value().Compose()) {
       return done(Status(Code::kInvalidArgument, "the external timestamp " +

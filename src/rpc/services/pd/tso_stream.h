@@ -9,9 +9,8 @@
 
 namespace rutile::rpc {
 
-// Where timestamps come from: Placement::GetTimestamps.
-using TimestampSource =
-    std::function<void(std::uint32_t count, placement::Placement::TimestampDone done)>;
+// Where timestamps come from: placement::Tso::GetTimestamps.
+using TimestampSource = std::function<void(std::uint32_t count, placement::TimestampDone done)>;
 
 // The handler of one Tso stream: an answer for each request, in the order of the requests and with
 // timestamps that only grow. What cannot be answered ends the stream, so that the client looks for

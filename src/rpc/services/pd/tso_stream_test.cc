@@ -10,7 +10,6 @@
 namespace rutile::rpc {
 namespace {
 
-using placement::Placement;
 using placement::Timestamp;
 using ::testing::ElementsAre;
 using ::testing::HasSubstr;
@@ -65,16 +64,16 @@ class TsoStreamTest : public ::testing::Test {
   }
 
   const std::shared_ptr<Sender> sender_ = std::make_shared<Sender>();
-  std::deque<std::pair<std::uint32_t, Placement::TimestampDone>> asked_;
+  std::deque<std::pair<std::uint32_t, placement::TimestampDone>> asked_;
   std::unique_ptr<transport::StreamHandler> stream_ = NewTsoStream(
-      [this](std::uint32_t count, Placement::TimestampDone done) {
+      [this](std::uint32_t count, placement::TimestampDone done) {
         if (at_once_) return Grant(count, std::move(done));
         asked_.emplace_back(count, std::move(done));
       },
       kCluster, sender_);
 
  private:
-  void Grant(std::uint32_t count, Placement::TimestampDone done) {
+  void Grant(std::uint32_t count, placement::TimestampDone done) {
     logical_ += count;
     done(Timestamp{.physical_ms = 5, .logical = logical_});
   }

@@ -1,0 +1,209 @@
+#include "placement/cluster/heartbeats.h"
+
+#include <memory>
+#include <utility>
+
+namespace rutile::placement {
+namespace {
+
+// The whole message that notifies a store of its removal.
+constexpr std::string_view kRemovalNotice = "\x04";
+
+}  // namespace
+
+Heartbeats::Heartbeats(Options options, const Deps& deps)
+    : options_(std::move(options)), deps_(deps), process_(deps.clock.MachineWallMillis()) {}
+
+// --- Sending.
+
+void Heartbeats::ReportSoon(RegionId region) {
+  {
+    MutexLock lock(mutex_);
+    changed_regions_.OnChanged(region);
+    if (std::exchange(is_round_scheduled_, true)) return;
+  }
+  deps_.executor.Post([this] { SendRound(/*is_regular=*/false); });
+}
+
+void Heartbeats::SendRound(bool is_regular) {
+  const std::vector<store::GateState> replicas = SelectRegions(is_regular);
+  // The store heartbeat goes first. A report without one marks its sender as an old release.
+  SendStoreHeartbeat();
+  for (const std::string& payload : EncodeRegionReports(self(), replicas)) {
+    HandleRegionReport(payload);
+    SendToOthers(payload);
+  }
+}
+
+std::vector<store::GateState> Heartbeats::SelectRegions(bool is_regular) {
+  std::set<RegionId> changed;
+  {
+    MutexLock lock(mutex_);
+    is_round_scheduled_ = false;
+    changed = changed_regions_.Take(is_regular);
+  }
+  // A restart of a node of the first release cannot be detected, so it gets all regions each time.
+  if (deps_.group.View()->cluster_version == cluster_version::kFirst) {
+    return deps_.store.Gates(RegionId(), SIZE_MAX);
+  }
+  std::vector<store::GateState> replicas;
+  if (is_regular) {
+    const std::size_t share = ToldRegions::ShareOf(deps_.store.CountReplicas());
+    replicas = deps_.store.Gates(rotation_cursor_, share);
+    rotation_cursor_ = replicas.size() < share ? RegionId() : replicas.back().region->id;
+  }
+  for (const RegionId region : changed) {
+    if (auto replica = deps_.store.Gate(region)) replicas.push_back(*std::move(replica));
+  }
+  return replicas;
+}
+
+void Heartbeats::SetStatusAddress(std::string address) {
+  MutexLock lock(mutex_);
+  status_address_ = std::move(address);
+}
+
+void Heartbeats::SetLoad(const NodeLoad& load) {
+  MutexLock lock(mutex_);
+  load_ = load;
+}
+
+void Heartbeats::SayStopping() {
+  {
+    MutexLock lock(mutex_);
+    is_stopping_ = true;
+  }
+  deps_.executor.Post([this] { SendStoreHeartbeat(); });
+}
+
+NodeNews Heartbeats::NextStoreHeartbeat() {
+  NodeNews heartbeat{.store = self().id,
+                     .wall_ms = deps_.clock.MachineWallMillis(),
+                     .cluster_version = options_.cluster_version,
+                     .process = process_,
+                     .reports_health = true,
+                     .zone = options_.zone,
+                     .replicas = deps_.store.CountReplicas(),
+                     .is_encrypted = options_.is_encrypted,
+                     .accepts_order_terms = true};
+  deps_.store.DescribeDisk(&heartbeat);
+  {
+    MutexLock lock(mutex_);
+    heartbeat.status_address = status_address_;
+    heartbeat.load = load_;
+    heartbeat.is_stopping = is_stopping_;
+  }
+  if (const std::optional<Term> term = deps_.group.LeaderTerm()) {
+    deps_.clock_sync.Slew();
+    heartbeat.leader_time = {.term = *term, .ms = deps_.clock.WallMillis()};
+  }
+  return heartbeat;
+}
+
+void Heartbeats::SendStoreHeartbeat() {
+  const NodeNews heartbeat = NextStoreHeartbeat();
+  HandleStoreHeartbeat(heartbeat);
+  SendToOthers(Encode(heartbeat));
+}
+
+void Heartbeats::TellSizes(const RegionNumbers& kib) {
+  // Earlier releases understand only MiB. In later ones the second message replaces the first.
+  RegionNumbers mib = kib;
+  for (auto& [region, size] : mib) size >>= 10;
+  SendStats(RegionStats::Kind::kSizeMib, mib);
+  SendStats(RegionStats::Kind::kSizeKib, kib);
+}
+
+void Heartbeats::TellLoads(const RegionNumbers& requests) {
+  SendStats(RegionStats::Kind::kLoad, requests);
+}
+
+void Heartbeats::Scatter(const std::vector<RegionId>& regions) {
+  if (deps_.membership.nodes().size() <= deps_.membership.replicas()) return;
+  RegionNumbers values;
+  for (const RegionId region : regions) values[region] = 1;
+  SendStats(RegionStats::Kind::kScatter, values);
+}
+
+void Heartbeats::SendStats(RegionStats::Kind kind, const RegionNumbers& values) {
+  if (values.empty()) return;
+  const std::string payload = EncodeRegionStats(kind, values);
+  HandleStats(payload);
+  SendToOthers(payload);
+}
+
+void Heartbeats::TellRemoved(StoreId store) {
+  deps_.store.Send(store, std::string(kRemovalNotice));
+}
+
+void Heartbeats::SendFullReport(StoreId to) {
+  deps_.store.Send(to, Encode(NextStoreHeartbeat()));
+  for (std::string& payload : EncodeRegionReports(self(), deps_.store.LedGates())) {
+    deps_.store.Send(to, std::move(payload));
+  }
+}
+
+void Heartbeats::SendToOthers(const std::string& payload) {
+  for (const Member& node : deps_.membership.nodes()) {
+    if (node.store != self().id) deps_.store.Send(node.store, payload);
+  }
+}
+
+// --- Receiving.
+
+void Heartbeats::OnReport(std::string_view payload) {
+  // A store heartbeat carries the time, so it must not wait for the executor.
+  if (const std::optional<NodeNews> heartbeat = DecodeNodeNews(payload)) {
+    return HandleStoreHeartbeat(*heartbeat);
+  }
+  if (HandleStats(payload)) return;
+  if (payload == kRemovalNotice) return deps_.membership.MarkRemoved();
+  deps_.executor.Post([this, owned = std::string(payload)] { HandleRegionReport(owned); });
+}
+
+void Heartbeats::HandleStoreHeartbeat(const NodeNews& heartbeat) {
+  const Instant now = deps_.clock.Now();
+  const bool is_own = heartbeat.store == self().id;
+  deps_.clock_sync.OnHeartbeat(heartbeat, is_own, now);
+  const bool has_missed_reports = deps_.stores.OnStoreHeartbeat(heartbeat, now);
+  if (has_missed_reports && !is_own) {
+    deps_.executor.Post([this, store = heartbeat.store] { SendFullReport(store); });
+  }
+}
+
+bool Heartbeats::HandleStats(std::string_view payload) {
+  const std::optional<RegionStats> stats = DecodeRegionStats(payload);
+  if (stats) deps_.regions.UpdateStats(*stats, deps_.clock.Now());
+  return stats.has_value();
+}
+
+void Heartbeats::HandleRegionReport(std::string_view payload) {
+  const Instant now = deps_.clock.Now();
+  std::optional<RegionReport> report = DecodeRegionReport(payload, now);
+  if (!report) return;
+  const StoreInfo& sender = report->sender;
+  deps_.membership.LearnAddress(sender.id, sender.address);
+  if (deps_.group.View()->StateOf(sender.id) == StoreState::kGone) return TellRemoved(sender.id);
+  // In this order, a reader that sees the store as up also sees its routes.
+  deps_.regions.UpdateRoutes(std::move(report->routes));
+  deps_.stores.OnRegionReport(sender, now);
+  if (report->is_complete) RegisterStore(sender);
+}
+
+void Heartbeats::RegisterStore(const StoreInfo& info) {
+  if (!deps_.group.IsLeader()) return;
+  const std::shared_ptr<const State> state = deps_.group.View();
+  const auto known = state->stores.find(info.id);
+  if (known != state->stores.end() && known->second == info) return;
+  {
+    MutexLock lock(mutex_);
+    if (!registering_.insert(info.id).second) return;
+  }
+  deps_.proposer.Execute(PutStore{info}, [this, id = info.id](const Result<std::string>&) {
+    // If the command has failed, the store's next report tries again.
+    MutexLock lock(mutex_);
+    registering_.erase(id);
+  });
+}
+
+}  // namespace rutile::placement

@@ -1,0 +1,98 @@
+#include "placement/cluster/heartbeats.h"
+
+#include <gmock/gmock.h>
+
+#include "placement/testing/placement_fixture.h"
+
+namespace rutile::placement {
+namespace {
+
+// A store that leads region 2 and records what it sends.
+struct RecordingStore final : Heartbeats::LocalStore {
+  std::optional<store::GateState> Gate(RegionId) const override { return replica; }
+  std::vector<store::GateState> Gates(RegionId, std::size_t) const override { return {replica}; }
+  std::vector<store::GateState> LedGates() const override { return {replica}; }
+  std::size_t CountReplicas() const override { return 1; }
+  void DescribeDisk(NodeNews* heartbeat) const override { heartbeat->free_mib = 42; }
+  void Send(StoreId to, std::string payload) override { sent.emplace_back(to, std::move(payload)); }
+
+  store::GateState replica = {.region = std::make_shared<const store::Region>(store::Region{
+                                  .id = RegionId(2), .peers = {{PeerId(21), StoreId(1)}}}),
+                              .self = PeerId(21),
+                              .term = Term(1),
+                              .is_leader = true};
+  std::vector<std::pair<StoreId, std::string>> sent;
+};
+
+class HeartbeatsTest : public PlacementFixture {
+ protected:
+  // Describes the messages sent since the last call as "receiver:first byte".
+  std::string TakeSent() {
+    std::string all;
+    for (const auto& [to, payload] : std::exchange(store_.sent, {})) {
+      all += (all.empty() ? "" : " ") + ToString(to) + ":" + std::to_string(payload.at(0));
+    }
+    return all;
+  }
+
+  RecordingStore store_;
+  RegionDirectory regions_;
+  Heartbeats heartbeats_{
+      {.zone = "z"},
+      {store_, group_, proposer_, membership_, stores_, regions_, clock_sync_, clock_, executor_}};
+};
+
+TEST_F(HeartbeatsTest, StoreHeartbeatsPrecedeRegionReports) {
+  heartbeats_.Broadcast();
+  EXPECT_EQ(TakeSent(), "2:2 3:2 2:1 3:1");
+}
+
+TEST_F(HeartbeatsTest, NodeReceivesItsOwnHeartbeats) {
+  heartbeats_.Broadcast();
+  EXPECT_EQ(regions_.FindRoute("key")->leader->id, PeerId(21));
+  const NodeNews own = stores_.Stores(/*with_gone=*/false).at(0).news;
+  EXPECT_EQ(own.zone, "z");
+  EXPECT_EQ(own.free_mib, 42U);
+  EXPECT_EQ(own.leader_time, (NodeNews::LeaderTime{Term(1), clock_.WallMillis()}));
+}
+
+TEST_F(HeartbeatsTest, BurstOfChangesCausesOneRound) {
+  heartbeats_.ReportSoon(RegionId(2));
+  heartbeats_.ReportSoon(RegionId(2));
+  executor_.RunAll();
+  EXPECT_EQ(TakeSent(), "2:2 3:2 2:1 3:1");
+}
+
+TEST_F(HeartbeatsTest, RestartedNodeGetsOneFullReport) {
+  const std::string heartbeat = Encode(NodeNews{.store = StoreId(3), .process = 8});
+  heartbeats_.OnReport(heartbeat);
+  heartbeats_.OnReport(heartbeat);
+  executor_.RunAll();
+  EXPECT_EQ(TakeSent(), "3:2 3:1");
+}
+
+TEST_F(HeartbeatsTest, LeaderRegistersAStoreOnce) {
+  heartbeats_.Broadcast();
+  heartbeats_.Broadcast();
+  EXPECT_EQ(group_.proposals().size(), 1U);
+  group_.CommitAll();
+  EXPECT_EQ(group_.View()->stores.at(StoreId(1)), InfoOf(1));
+  heartbeats_.Broadcast();
+  EXPECT_TRUE(group_.proposals().empty());
+}
+
+TEST_F(HeartbeatsTest, ReportOfATombstoneIsAnsweredWithARemovalNotice) {
+  group_.Apply(SetStoreState{StoreId(3), StoreState::kGone});
+  heartbeats_.OnReport(EncodeRegionReports(InfoOf(3), {}).at(0));
+  executor_.RunAll();
+  EXPECT_EQ(TakeSent(), "3:4");
+  EXPECT_TRUE(stores_.Reporters().empty());
+}
+
+TEST_F(HeartbeatsTest, RemovalNoticeRemovesThisNode) {
+  heartbeats_.OnReport("\x04");
+  EXPECT_FALSE(membership_.NotifyChanges());
+}
+
+}  // namespace
+}  // namespace rutile::placement

@@ -1,0 +1,105 @@
+#include "placement/cluster/store_tracker.h"
+
+#include <memory>
+#include <utility>
+
+namespace rutile::placement {
+namespace {
+
+// After a longer gap between its heartbeats, a store may have missed region reports.
+constexpr Duration kMaxHeartbeatGap = Seconds(3);
+// A store sends a heartbeat with every region report. If its reports go on for this long without
+// one, it was downgraded to a release that has no store heartbeats.
+constexpr Duration kMaxHeartbeatLag = Seconds(5);
+
+}  // namespace
+
+std::string VersionAgreement::ExplainBelow(std::uint64_t needed) const {
+  return "the cluster is held at version " + std::to_string(version) + " by node " + held_by +
+         ", and this needs version " + std::to_string(needed) +
+         (is_heard ? ": run the newer program there, without --cluster-version"
+                   : ": that node has not been heard of yet");
+}
+
+bool StoreTracker::OnStoreHeartbeat(const NodeNews& heartbeat, Instant now) {
+  MutexLock lock(mutex_);
+  const LastHeartbeat previous =
+      std::exchange(heartbeats_[heartbeat.store], {.heartbeat = heartbeat, .at = now});
+  return previous.heartbeat.process != heartbeat.process || now - previous.at > kMaxHeartbeatGap;
+}
+
+void StoreTracker::OnRegionReport(const StoreInfo& sender, Instant now) {
+  MutexLock lock(mutex_);
+  reports_[sender.id] = {.sender = sender, .at = now};
+  excluded_.erase(sender.id);
+}
+
+std::vector<StoreStatus> StoreTracker::Stores(bool with_gone) const {
+  const std::shared_ptr<const State> state = group_.View();
+  std::vector<StoreInfo> stores = membership_.ListStores(*state, with_gone);
+  const Instant now = clock_.Now();
+  std::vector<StoreStatus> all;
+  all.reserve(stores.size());
+  MutexLock lock(mutex_);
+  for (StoreInfo& info : stores) {
+    const StoreId id = info.id;
+    StoreStatus status{.info = std::move(info),
+                       .state = state->StateOf(id),
+                       .clock_off_by = clock_sync_.SkewOf(id, now)};
+    if (const auto last = reports_.find(id); last != reports_.end()) {
+      status.silent_for = now - last->second.at;
+    }
+    if (const auto last = heartbeats_.find(id); last != heartbeats_.end()) {
+      status.news = last->second.heartbeat;
+    }
+    all.push_back(std::move(status));
+  }
+  return all;
+}
+
+std::vector<StoreInfo> StoreTracker::Reporters() const {
+  std::vector<StoreInfo> all;
+  MutexLock lock(mutex_);
+  all.reserve(reports_.size());
+  for (const auto& [id, report] : reports_) all.push_back(report.sender);
+  return all;
+}
+
+std::size_t StoreTracker::CountReporters() const {
+  MutexLock lock(mutex_);
+  return reports_.size();
+}
+
+VersionAgreement StoreTracker::AgreedVersion() const {
+  const std::shared_ptr<const State> state = group_.View();
+  std::set<StoreId> stores;
+  for (const auto& [store, info] : state->stores) stores.insert(store);
+  VersionAgreement agreed{.version = cluster_version::kNewest};
+  MutexLock lock(mutex_);
+  for (const auto& [store, report] : reports_) stores.insert(store);
+  for (const StoreId store : excluded_) stores.erase(store);
+  std::erase_if(stores, [&](StoreId id) { return state->StateOf(id) == StoreState::kGone; });
+  for (const StoreId store : stores) {
+    const auto report = reports_.find(store);
+    const auto last = heartbeats_.find(store);
+    const bool has_reported = report != reports_.end();
+    const bool has_heartbeat =
+        last != heartbeats_.end() &&
+        (!has_reported || report->second.at - last->second.at <= kMaxHeartbeatLag);
+    const std::uint64_t version =
+        has_heartbeat ? last->second.heartbeat.cluster_version : cluster_version::kFirst;
+    if (version >= agreed.version) continue;
+    const std::optional<Member> node = membership_.FindNode(store);
+    agreed = {.version = version,
+              .held_by = node ? node->name : ToString(store),
+              .is_heard = has_heartbeat || has_reported};
+  }
+  return agreed;
+}
+
+void StoreTracker::ExcludeFromAgreement(StoreId store) {
+  MutexLock lock(mutex_);
+  excluded_.insert(store);
+}
+
+}  // namespace rutile::placement

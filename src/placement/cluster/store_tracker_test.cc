@@ -1,0 +1,49 @@
+#include "placement/cluster/store_tracker.h"
+
+#include <gmock/gmock.h>
+
+#include "placement/testing/placement_fixture.h"
+
+namespace rutile::placement {
+namespace {
+
+using StoreTrackerTest = PlacementFixture;
+
+TEST_F(StoreTrackerTest, SilenceCountsFromTheLastRegionReport) {
+  Report(2);
+  machine_clock_.Advance(Seconds(4));
+  const std::vector<StoreStatus> stores = stores_.Stores(/*with_gone=*/false);
+  ASSERT_EQ(stores.size(), 3U);
+  EXPECT_EQ(stores[1].silent_for, Seconds(4));
+  EXPECT_EQ(stores[2].silent_for, std::nullopt);
+  EXPECT_EQ(stores[2].info, InfoOf(3));
+}
+
+TEST_F(StoreTrackerTest, DetectsRestartsAndGaps) {
+  const Instant now = clock_.Now();
+  EXPECT_TRUE(stores_.OnStoreHeartbeat({.store = StoreId(2), .process = 1}, now));
+  EXPECT_FALSE(stores_.OnStoreHeartbeat({.store = StoreId(2), .process = 1}, now + Seconds(1)));
+  EXPECT_TRUE(stores_.OnStoreHeartbeat({.store = StoreId(2), .process = 2}, now + Seconds(2)));
+  EXPECT_TRUE(stores_.OnStoreHeartbeat({.store = StoreId(2), .process = 2}, now + Seconds(6)));
+}
+
+TEST_F(StoreTrackerTest, OldestStoreDecidesTheVersionUnlessItIsExcluded) {
+  Report(2, cluster_version::kMoves);
+  Report(3, cluster_version::kSplits);
+  EXPECT_EQ(stores_.AgreedVersion().held_by, "n3");
+  stores_.ExcludeFromAgreement(StoreId(3));
+  EXPECT_EQ(stores_.AgreedVersion().version, cluster_version::kMoves);
+  Report(3, cluster_version::kSplits);
+  EXPECT_EQ(stores_.AgreedVersion().version, cluster_version::kSplits);
+}
+
+TEST_F(StoreTrackerTest, ReportsWithoutStoreHeartbeatsMeanADowngrade) {
+  Report(2);
+  machine_clock_.Advance(Seconds(6));
+  EXPECT_EQ(stores_.AgreedVersion().version, cluster_version::kNewest);
+  stores_.OnRegionReport(InfoOf(2), clock_.Now());
+  EXPECT_EQ(stores_.AgreedVersion().version, cluster_version::kFirst);
+}
+
+}  // namespace
+}  // namespace rutile::placement

@@ -1,0 +1,108 @@
+#include "placement/group/proposer.h"
+
+#include <memory>
+#include <utility>
+#include <variant>
+
+#include "base/exceptions.h"
+#include "placement/command_limits.h"
+
+namespace rutile::placement {
+namespace {
+
+using Fate = LeaderAnswer::Fate;
+
+Fate FateAfter(const store::RegionError& error) {
+  if (std::holds_alternative<store::NotLeader>(error) ||
+      std::holds_alternative<store::StaleCommand>(error) ||
+      std::holds_alternative<store::ServerIsBusy>(error)) {
+    return Fate::kNotDone;
+  }
+  return std::holds_alternative<store::Undetermined>(error) ? Fate::kUnknown : Fate::kRefused;
+}
+
+}  // namespace
+
+void Proposer::Execute(const Command& command, Done done) {
+  std::string encoded = EncodeCommand(command);
+  // The leader checks again. This check keeps the error's code, and protects an older leader.
+  if (Status status = CheckProposal(*group_.View(), encoded); !status.ok()) {
+    return done(std::move(status));
+  }
+  relay_.Ask({.kind = LeaderQuestion::Kind::kExecute, .payload = std::move(encoded)},
+             [done = std::move(done)](LeaderAnswer answer) mutable {
+               // This may run on the apply thread, after the command is in the engine.
+               static_cast<void>(CatchExceptions("answering a placement command", [&] {
+                 std::exchange(done, nullptr)(ToResult(std::move(answer)));
+               }));
+             });
+}
+
+void Proposer::ExecuteInTerm(Term term, const Command& command, Done done) {
+  std::string encoded = EncodeCommand(command);
+  const std::shared_ptr<const State> state = group_.View();
+  if (Status status = CheckProposal(*state, encoded); !status.ok()) return done(std::move(status));
+  if (term == Term()) return done(leadership_.NotLeader());
+  if (const std::uint64_t needed = ClusterVersionFor(encoded); state->cluster_version < needed) {
+    return done(Status(Code::kUnavailable, stores_.AgreedVersion().ExplainBelow(needed)));
+  }
+  Replicate(
+      std::move(encoded),
+      [done = std::move(done)](LeaderAnswer answer) mutable { done(ToResult(std::move(answer))); },
+      term);
+}
+
+void Proposer::NewIds(std::uint64_t count, IdsDone done) {
+  Execute(AllocateIds{count}, [done = std::move(done)](const Result<std::string>& first) mutable {
+    if (!first.ok()) return done(first.status());
+    done(ParseRelayedNumber<std::uint64_t>(first.value()));
+  });
+}
+
+void Proposer::Serve(std::string command, LeaderRelay::Done done) {
+  // The command may come from an older member, or from a peer that is broken.
+  if (const Status status = CheckProposal(*group_.View(), command); !status.ok()) {
+    return done({.fate = Fate::kRefused, .text = std::string(status.message())});
+  }
+  const std::uint64_t needed = ClusterVersionFor(command);
+  if (group_.View()->cluster_version >= needed) {
+    return Replicate(std::move(command), std::move(done));
+  }
+  const bool removes_store = ExcludeRemovedStore(command);
+  if (const VersionAgreement agreed = stores_.AgreedVersion(); agreed.version < needed) {
+    // A removal is rejected instead of retried. The caller may be removing several stores, and the
+    // next of them may be the one that holds the version back.
+    return done({.fate = removes_store ? Fate::kRefused : Fate::kNotDone,
+                 .text = agreed.ExplainBelow(needed)});
+  }
+  std::string raise = EncodeCommand(RaiseClusterVersion{needed});
+  if (command == raise) return Replicate(std::move(command), std::move(done));
+  Replicate(std::move(raise), [this, command = std::move(command),
+                               done = std::move(done)](LeaderAnswer raised) mutable {
+    if (raised.fate == Fate::kDone) return Replicate(std::move(command), std::move(done));
+    done({.fate = Fate::kNotDone, .text = std::move(raised.text)});
+  });
+}
+
+bool Proposer::ExcludeRemovedStore(std::string_view command) {
+  const Result<Command> decoded = DecodeCommand(command);
+  const auto* set = decoded.ok() ? std::get_if<SetStoreState>(&decoded.value()) : nullptr;
+  if (set == nullptr || set->state != StoreState::kGone) return false;
+  stores_.ExcludeFromAgreement(set->store);
+  return true;
+}
+
+void Proposer::Replicate(std::string command, LeaderRelay::Done done, Term term) {
+  group_.Propose(term, std::move(command),
+                 [this, done = std::move(done)](store::WriteOutcome outcome) mutable {
+                   if (auto* result = std::get_if<store::CommandResult>(&outcome)) {
+                     return done({.fate = Fate::kDone, .text = std::move(result->payload)});
+                   }
+                   const auto& error = std::get<store::RegionError>(outcome);
+                   done({.fate = FateAfter(error),
+                         .text = std::string(leadership_.ToStatus(error).message())});
+                 },
+                 /*on_step_down=*/{});
+}
+
+}  // namespace rutile::placement

@@ -1,0 +1,93 @@
+#include "placement/tso/tso.h"
+
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <variant>
+
+#include "base/diagnostics/probe.h"
+#include "base/exceptions.h"
+#include "placement/command.h"
+
+namespace rutile::placement {
+
+void Tso::GetTimestamps(std::uint32_t count, TimestampDone done) {
+  if (count == 0 || count > Timestamp::kMaxLogical) {
+    return done(Status(Code::kInvalidArgument,
+                       "a request for " + std::to_string(count) + " timestamps; 1 to " +
+                           std::to_string(Timestamp::kMaxLogical) + " can be had at once"));
+  }
+  leadership_.Confirm([this, count, done = std::move(done)](
+                          const Result<Leadership::Confirmation>& leader) mutable {
+    if (!leader.ok()) return done(leader.status());
+    Grant(leader.value(), count, std::move(done));
+  });
+}
+
+void Tso::Grant(const Leadership::Confirmation& leader, std::uint32_t count, TimestampDone done) {
+  const AbortOnException guard("granting timestamps");
+  std::optional<Timestamp> granted;
+  std::optional<std::uint64_t> bound;
+  bool is_stale = false;  // This node was elected again after the confirmation.
+  {
+    MutexLock lock(mutex_);
+    is_stale = oracle_.term() > leader.term;
+    if (oracle_.term() < leader.term) {
+      const std::uint64_t persisted_ms = group_.View()->timestamp_bound_ms;
+      clock_sync_.OnElected(persisted_ms);
+      oracle_.Begin(leader.term, persisted_ms);
+    }
+    const std::uint64_t now_ms = clock_.WallMillis();
+    if (!is_stale) bound = oracle_.BoundWanted(now_ms);
+    granted = oracle_.Grant(leader.term, count, now_ms);
+    if (!granted && !is_stale) waiting_.push_back({count, std::move(done)});
+  }
+  const bool waits = !granted && !is_stale;
+  RUTILE_SOMETIMES(waits, "placement: a timestamp waits for the bound to be raised");
+  RUTILE_SOMETIMES(is_stale, "placement: leads again before it grants for an earlier term");
+  if (bound) RaiseBound(leader.term, *bound);
+  if (waits) return;
+  // NOLINTBEGIN(bugprone-use-after-move): `done` was moved only if the request waits.
+  if (is_stale) return done(leadership_.NotLeader());
+  // If the lease is still valid, it was valid when the timestamp was taken.
+  const bool has_expired = leader.lease_until && clock_.Now() >= *leader.lease_until;
+  RUTILE_SOMETIMES(has_expired, "placement: the lease ends while a timestamp is taken");
+  if (has_expired) return done(leadership_.NotLeader());
+  done(*granted);
+  // NOLINTEND(bugprone-use-after-move)
+}
+
+void Tso::RaiseBound(Term term, std::uint64_t bound_ms) {
+  // Waiting requests fail as soon as this node steps down, so that clients can try the new leader.
+  const auto has_stepped_down = std::make_shared<bool>(false);
+  group_.Propose(
+      term, EncodeCommand(RaiseTimestampBound{bound_ms}),
+      [this, term, bound_ms, has_stepped_down](const store::WriteOutcome& outcome) {
+        if (*has_stepped_down) return;
+        OnBoundRaised(term, bound_ms, std::holds_alternative<store::CommandResult>(outcome));
+      },
+      [this, term, bound_ms, has_stepped_down] {
+        *has_stepped_down = true;
+        OnBoundRaised(term, bound_ms, false);
+      });
+}
+
+void Tso::OnBoundRaised(Term term, std::uint64_t bound_ms, bool ok) {
+  RUTILE_SOMETIMES(!ok, "placement: a bound cannot be raised");
+  std::deque<Request> waiting;
+  {
+    MutexLock lock(mutex_);
+    ok ? oracle_.OnBound(term, bound_ms) : oracle_.OnBoundFailed(term);
+    waiting.swap(waiting_);
+  }
+  for (Request& request : waiting) {
+    if (ok) {
+      GetTimestamps(request.count, std::move(request.done));
+    } else {
+      request.done(leadership_.NotLeader());
+    }
+  }
+}
+
+}  // namespace rutile::placement

@@ -1,0 +1,59 @@
+#pragma once
+
+#include <cstdint>
+#include <deque>
+
+#include "base/ids.h"
+#include "base/mutex.h"
+#include "base/status.h"
+#include "base/task.h"
+#include "env/env.h"
+#include "placement/group/leadership.h"
+#include "placement/group/raft_group.h"
+#include "placement/tso/clock_sync.h"
+#include "placement/tso/timestamp_oracle.h"
+
+namespace rutile::placement {
+
+using TimestampDone = UniqueFunction<void(Result<Timestamp>)>;
+
+// Serves timestamps on the placement leader, like PD's TSO.
+//
+// It confirms the leadership for each request, takes the timestamps from a TimestampOracle, and
+// replicates the oracle's upper bound ahead of time. A request that reaches the bound, as the first
+// of each term does, waits until a higher one is committed.
+//
+// Thread-safe. Callbacks run without a lock held, on the caller's thread or a store executor.
+class Tso {
+ public:
+  // `clock` is the cluster clock. The references must outlive the object.
+  Tso(RaftGroup& group, const Leadership& leadership, ClockSync& clock_sync, const Clock& clock)
+      : group_(group), leadership_(leadership), clock_sync_(clock_sync), clock_(clock) {}
+
+  // Allocates `count` consecutive timestamps, higher than all that were granted before the call,
+  // and passes the last to `done`. Fails with kUnavailable if this node is not the leader.
+  void GetTimestamps(std::uint32_t count, TimestampDone done);
+
+ private:
+  struct Request {
+    std::uint32_t count = 0;
+    TimestampDone done = {};
+  };
+
+  void Grant(const Leadership::Confirmation& leader, std::uint32_t count, TimestampDone done);
+  void RaiseBound(Term term, std::uint64_t bound_ms);
+  void OnBoundRaised(Term term, std::uint64_t bound_ms, bool ok);
+
+  RaftGroup& group_;
+  const Leadership& leadership_;
+  ClockSync& clock_sync_;
+  const Clock& clock_;
+
+  // It is acquired before the mutex of `clock_sync_`.
+  Mutex mutex_;
+  TimestampOracle oracle_ GUARDED_BY(mutex_);
+  // The requests that wait for a higher bound. While there are any, a proposal is in flight.
+  std::deque<Request> waiting_ GUARDED_BY(mutex_);
+};
+
+}  // namespace rutile::placement

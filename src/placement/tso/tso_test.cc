@@ -1,0 +1,55 @@
+#include "placement/tso/tso.h"
+
+#include <gmock/gmock.h>
+
+#include "placement/testing/placement_fixture.h"
+
+namespace rutile::placement {
+namespace {
+
+class TsoTest : public PlacementFixture {
+ protected:
+  void Request(std::uint32_t count = 1) {
+    tso_.GetTimestamps(count, [this](Result<Timestamp> r) { results_.push_back(std::move(r)); });
+  }
+
+  Tso tso_{group_, leadership_, clock_sync_, clock_};
+  std::vector<Result<Timestamp>> results_;
+};
+
+TEST_F(TsoTest, GrantsNothingBeforeItsBoundIsCommitted) {
+  Request();
+  Request(5);
+  EXPECT_TRUE(results_.empty());
+  EXPECT_EQ(group_.proposals().size(), 1U);
+  group_.CommitAll();
+  ASSERT_EQ(results_.size(), 2U);
+  EXPECT_EQ(results_[1].value().Compose(), results_[0].value().Compose() + 5);
+  EXPECT_LT(results_[1].value().physical_ms, group_.View()->timestamp_bound_ms);
+}
+
+TEST_F(TsoTest, NewLeaderStartsAtThePersistedBound) {
+  const std::uint64_t bound_ms = clock_.WallMillis() + 60'000;
+  group_.Apply(RaiseTimestampBound{bound_ms});
+  Request();
+  group_.CommitAll();
+  ASSERT_EQ(results_.size(), 1U);
+  EXPECT_GE(results_[0].value().physical_ms, bound_ms);
+}
+
+TEST_F(TsoTest, WaitingRequestFailsAsSoonAsTheLeaderStepsDown) {
+  Request();
+  group_.StepDown();
+  ASSERT_EQ(results_.size(), 1U);
+  EXPECT_EQ(results_[0].status().code(), Code::kUnavailable);
+}
+
+TEST_F(TsoTest, RejectsCountsOutOfRange) {
+  Request(0);
+  Request(Timestamp::kMaxLogical + 1);
+  ASSERT_EQ(results_.size(), 2U);
+  for (const auto& result : results_) EXPECT_EQ(result.status().code(), Code::kInvalidArgument);
+}
+
+}  // namespace
+}  // namespace rutile::placement
