@@ -3,7 +3,6 @@
 #include <utility>
 
 #include "kv/kv_state_machine.h"
-#include "kv/lock/lock_handover.h"
 #include "node/bootstrap/engine_reset.h"
 #include "node/cluster_json.h"
 #include "node/health/health_json.h"
@@ -34,7 +33,11 @@ class LentMachine final : public store::StateMachine {
   const std::shared_ptr<placement::StateMachine> machine_;
 };
 
-constexpr Duration kPeerDisksInterval = Milliseconds(250);
+// Returns the executor for tasks that must not block. It is optional; see store::StoreExecutors.
+Executor& ControlExecutor(const Node::Environment& environment) {
+  const store::Store::Executors& executors = environment.executors;
+  return executors.control != nullptr ? *executors.control : *executors.background;
+}
 
 // A full disk is reported from the DiskGuard, also when the engine is blocked by it.
 std::vector<Problem> DiskStallProblems(const store::DiskMonitor& disk, const std::string& node) {
@@ -53,11 +56,7 @@ Node::Node(Options options, const Environment& environment)
       clock_(environment.clock),
       cluster_clock_(environment.clock),
       background_(*environment.executors.background),
-      control_(environment.executors.control != nullptr ? *environment.executors.control
-                                                        : background_),
-      requests_(environment.requests),
       started_(environment.clock.Now()),
-      dead_after_(options_.balance.dead_after),
       process_status_(environment.process_status) {}
 
 Node::~Node() {
@@ -100,7 +99,7 @@ store::Store::Observer Node::ObserverOf(const Environment& environment) {
     if (datagram.channel == HealthMonitor::kChannel) {
       health_->OnReport(from, datagram.payload);
     } else if (datagram.channel == schedule::Balancer::kChannel) {
-      balancer_->OnOrder(datagram.payload);
+      scheduler_->balancer().OnOrder(datagram.payload);
     } else {
       placement_->OnDatagram(from, datagram);
     }
@@ -174,7 +173,8 @@ Result<std::unique_ptr<Node>> Node::Open(Options options, Environment environmen
                                                    .is_encrypted = own.is_encrypted,
                                                    .cluster_version = own.cluster_version}},
       *node->store_, *node->placement_state_, node->cluster_clock_,
-      placement::Placement::Executors{.control = node->control_, .requests = environment.requests});
+      placement::Placement::Executors{.control = ControlExecutor(environment),
+                                      .requests = environment.requests});
   node->OpenServices(environment);
   node->OpenUpkeep(environment);
   if (engine.history == store::EngineHistory::kRebuilding) {
@@ -209,44 +209,21 @@ void Node::OpenServices(const Environment& environment) {
 }
 
 void Node::OpenUpkeep(const Environment& environment) {
-  splitter_ = std::make_unique<schedule::RegionSplitter>(
-      options_.split, schedule::RegionSplitter::Parts{.store = *store_,
-                                                      .engine = *engine_,
-                                                      .scheduler = txn_->scheduler(),
-                                                      .placement = *placement_,
-                                                      .executor = background_,
-                                                      .clock = environment.clock});
-  merger_ = std::make_shared<schedule::RegionMerger>(
-      schedule::RegionMerger::Parts{.store = *store_,
-                                    .engine = *engine_,
-                                    .scheduler = txn_->scheduler(),
-                                    .placement = *placement_,
-                                    .disks = peer_disks_,
-                                    .executor = control_,
-                                    .background = background_,
-                                    .clock = clock_,
-                                    .problems = problems_});
-  balancer_ = std::make_unique<schedule::Balancer>(
-      options_.balance, schedule::Balancer::Parts{.store = *store_,
-                                                  .placement = *placement_,
-                                                  .merger = *merger_,
-                                                  .region_bytes = options_.split.region_bytes,
-                                                  .transfer_leadership =
-                                                      [this](RegionId region, PeerId to) {
-                                                        TransferLeadership(region, to);
-                                                      },
-                                                  .executor = control_,
-                                                  .clock = cluster_clock_,
-                                                  .logger = environment.logger,
-                                                  .problems = problems_});
-  load_ = std::make_unique<schedule::LoadWatch>(
-      schedule::LoadWatch::Parts{.store = *store_,
-                                 .placement = *placement_,
-                                 .write_time = store_->log_metrics().commit_time,
-                                 .read_time = store_->log_metrics().read_time,
-                                 .requests_so_far = environment.requests_so_far,
-                                 .executor = control_,
-                                 .splitter = *splitter_});
+  scheduler_ = std::make_unique<schedule::Scheduler>(
+      options_.split, options_.balance,
+      schedule::Scheduler::Deps{.store = *store_,
+                                .engine = *engine_,
+                                .transactions = txn_->scheduler(),
+                                .placement = *placement_,
+                                .peer_disks = peer_disks_,
+                                .control = ControlExecutor(environment),
+                                .background = background_,
+                                .requests = environment.requests,
+                                .clock = clock_,
+                                .cluster_clock = cluster_clock_,
+                                .logger = environment.logger,
+                                .problems = problems_,
+                                .requests_so_far = environment.requests_so_far});
   garbage_ = std::make_unique<kv::GarbageCollector>(
       kv::GarbageCollector::Parts{
           .store = *store_,
@@ -269,7 +246,7 @@ void Node::OpenUpkeep(const Environment& environment) {
       HealthMonitor::Parts{.store = *store_,
                            .placement = *placement_,
                            .problems = problems_,
-                           .executor = control_,
+                           .executor = ControlExecutor(environment),
                            .clock = clock_,
                            .logger = environment.logger,
                            .process = environment.random.Next(),
@@ -279,62 +256,39 @@ void Node::OpenUpkeep(const Environment& environment) {
 
 void Node::Start() {
   placement_->Start(options_.cluster.InitialRegions());
-  merger_->Start();
+  scheduler_->ResumeMerges();
   store_->Start();
   health_->Start();
   garbage_->Start();
   comparison_->Start();
-  splitter_->Start();
-  balancer_->Start();
-  load_->Start();
-  control_.Post([this] { RefreshPeerDisks(); });
+  scheduler_->Start();
   problems_.AddSource(
       [this] { return DiskStallProblems(store_->disk_monitor(), identity().name); });
-}
-
-void Node::RefreshPeerDisks() {
-  control_.PostAfter(kPeerDisksInterval, [this] { RefreshPeerDisks(); });
-  peer_disks_.Update(placement_->Stores(), identity().store);
 }
 
 void Node::Reconfigure(const Options& options) {
   raw_->SetLimits(options.raw);
   txn_->SetLimits(options.txn);
-  splitter_->SetRegionBytes(options.split.region_bytes);
-  dead_after_ = options.balance.dead_after;
-  control_.Post(
-      [this, options] { balancer_->SetOptions(options.balance, options.split.region_bytes); });
+  scheduler_->Reconfigure(options.split.region_bytes, options.balance);
   background_.Post([this, notice = options.garbage.notice] { garbage_->SetNotice(notice); });
 }
 
 void Node::Drain() {
   placement_->heartbeats().SayStopping();
-  balancer_->HandOver();
+  scheduler_->balancer().HandOver();
 }
 
-bool Node::CanHandOver() const {
-  return !schedule::LeaderHandover()
-              .Next(options_.identity.store, store_->Gates(), placement_->Stores(), clock_.Now())
-              .empty();
-}
+bool Node::CanHandOver() const { return scheduler_->CanHandOver(); }
 
-schedule::DrawnCluster Node::Draw() const {
-  schedule::DrawnCluster drawn =
-      schedule::DrawCluster(*placement_, dead_after_, /*at_least=*/clock_.Now() - started_);
-  drawn.move_ages = balancer_->moves().Ages(cluster_clock_.Now());
-  return drawn;
-}
+schedule::DrawnCluster Node::Draw() const { return scheduler_->Draw(clock_.Now() - started_); }
 
 std::string Node::DescribeCluster() const {
-  return ClusterJson(*placement_, Draw(), dead_after_, health_->Evaluate(), load_->History());
+  return ClusterJson(*placement_, Draw(), scheduler_->dead_after(), health_->Evaluate(),
+                     scheduler_->load().History());
 }
 
 void Node::TransferLeadership(RegionId region, PeerId to) {
-  // Writing the locks down reads the engine, and the caller may be the control executor.
-  requests_.Post([this, region, to] {
-    kv::HandLocksOver(*store_, txn_->scheduler(), control_, region,
-                      [this, region, to] { store_->TransferLeadership(region, to); });
-  });
+  scheduler_->TransferLeadership(region, to);
 }
 
 void Node::Stop() { store_->Stop(); }
@@ -358,7 +312,7 @@ void Node::CollectStatus(UniqueFunction<void(std::string json)> done, StatusScop
                          .engine = engine_->Statistics(),
                          .garbage = garbage_->totals(),
                          .filtered = garbage_filter_->dropped(),
-                         .hot = load_->Hot(),
+                         .hot = scheduler_->load().Hot(),
                          .scope = scope,
                          .process = process_status_(),
                          .health_json = std::move(health)}));

@@ -8,7 +8,6 @@
 
 #include "base/diagnostics/log.h"
 #include "base/diagnostics/problem.h"
-#include "base/live.h"
 #include "base/status.h"
 #include "base/task.h"
 #include "engine/kv_engine.h"
@@ -24,10 +23,7 @@
 #include "node/status_json.h"
 #include "placement/placement.h"
 #include "placement/tso/cluster_clock.h"
-#include "schedule/balance/balancer.h"
-#include "schedule/balance/peer_disks.h"
-#include "schedule/load/load_monitor.h"
-#include "schedule/region/region_splitter.h"
+#include "schedule/scheduler.h"
 #include "store/store.h"
 #include "wal/log_streams.h"
 #include "wal/wal.h"
@@ -103,7 +99,7 @@ class Node {
   // Asks `to` to lead a region that is led here, with the locks of transactions that stand in
   // memory; see store::Store::TransferLeadership.
   void TransferLeadership(RegionId region, PeerId to);
-  schedule::RegionSplitter& splitter() { return *splitter_; }
+  schedule::RegionSplitter& splitter() { return scheduler_->splitter(); }
   // From now on the node hands leadership of its regions to others, as far as they can take it.
   // Returns at once.
   void Drain();
@@ -139,7 +135,7 @@ class Node {
   void CollectStatus(UniqueFunction<void(std::string json)> done, StatusScope scope = {});
   // The whole cluster as this node knows it, and the same as JSON; see ClusterJson. Any thread.
   schedule::DrawnCluster Draw() const;
-  schedule::RegionMerger& merger() { return *merger_; }
+  schedule::RegionMerger& merger() { return scheduler_->merger(); }
   std::string DescribeCluster() const;
 
  private:
@@ -152,16 +148,12 @@ class Node {
   // What uses the store and placement.
   void OpenServices(const Environment& environment);
   void OpenUpkeep(const Environment& environment);  // Of regions, in the background.
-  void RefreshPeerDisks();
 
   const Options options_;
   const Clock& clock_;
   placement::ClusterClock cluster_clock_;
   Executor& background_;  // Its tasks may block on the engine or the disk.
-  Executor& control_;     // Its tasks must not; see store::StoreExecutors.
-  Executor& requests_;
   const Instant started_;
-  Live<Duration> dead_after_;
   const std::function<ProcessStatus()> process_status_;
   ProblemRegistry problems_;
   schedule::PeerDisks peer_disks_;
@@ -175,10 +167,7 @@ class Node {
   std::unique_ptr<kv::RawCuts> cuts_;
   std::unique_ptr<placement::Placement> placement_;
   std::unique_ptr<kv::TxnKv> txn_;
-  std::unique_ptr<schedule::RegionSplitter> splitter_;
-  std::shared_ptr<schedule::RegionMerger> merger_;
-  std::unique_ptr<schedule::Balancer> balancer_;
-  std::unique_ptr<schedule::LoadWatch> load_;
+  std::unique_ptr<schedule::Scheduler> scheduler_;
   std::unique_ptr<HealthMonitor> health_;
   std::unique_ptr<kv::GarbageCollector> garbage_;
   std::shared_ptr<kv::ReplicaComparison> comparison_;

@@ -16,6 +16,7 @@ rutile_library(schedule
     region/merge_message.cc
     region/region_merger.cc
     region/region_splitter.cc
+    scheduler.cc
   DEPS base codec env engine store kv placement)
 
 rutile_test(schedule

@@ -1,0 +1,92 @@
+#include "schedule/scheduler.h"
+
+#include <utility>
+
+#include "kv/lock/lock_handover.h"
+#include "schedule/plan/leader_handover.h"
+
+namespace rutile::schedule {
+namespace {
+
+constexpr Duration kPeerDisksInterval = Milliseconds(250);
+
+}  // namespace
+
+Scheduler::Scheduler(const RegionSplitter::Options& split, const Balancer::Options& balance,
+                     Deps deps)
+    : deps_(std::move(deps)),
+      dead_after_(balance.dead_after),
+      splitter_(split, {.store = deps_.store,
+                        .engine = deps_.engine,
+                        .scheduler = deps_.transactions,
+                        .placement = deps_.placement,
+                        .executor = deps_.background,
+                        .clock = deps_.clock}),
+      merger_(std::make_shared<RegionMerger>(RegionMerger::Parts{.store = deps_.store,
+                                                                 .engine = deps_.engine,
+                                                                 .scheduler = deps_.transactions,
+                                                                 .placement = deps_.placement,
+                                                                 .disks = deps_.peer_disks,
+                                                                 .executor = deps_.control,
+                                                                 .background = deps_.background,
+                                                                 .clock = deps_.clock,
+                                                                 .problems = deps_.problems})),
+      balancer_(balance,
+                {.store = deps_.store,
+                 .placement = deps_.placement,
+                 .merger = *merger_,
+                 .region_bytes = split.region_bytes,
+                 .transfer_leadership = std::bind_front(&Scheduler::TransferLeadership, this),
+                 .executor = deps_.control,
+                 .clock = deps_.cluster_clock,
+                 .logger = deps_.logger,
+                 .problems = deps_.problems}),
+      load_({.store = deps_.store,
+             .placement = deps_.placement,
+             .write_time = deps_.store.log_metrics().commit_time,
+             .read_time = deps_.store.log_metrics().read_time,
+             .requests_so_far = deps_.requests_so_far,
+             .executor = deps_.control,
+             .splitter = splitter_}) {}
+
+void Scheduler::Start() {
+  splitter_.Start();
+  balancer_.Start();
+  load_.Start();
+  deps_.control.Post([this] { RefreshPeerDisks(); });
+}
+
+void Scheduler::RefreshPeerDisks() {
+  deps_.control.PostAfter(kPeerDisksInterval, [this] { RefreshPeerDisks(); });
+  deps_.peer_disks.Update(deps_.placement.Stores(), deps_.placement.self());
+}
+
+void Scheduler::Reconfigure(std::uint64_t region_bytes, const Balancer::Options& balance) {
+  splitter_.SetRegionBytes(region_bytes);
+  dead_after_ = balance.dead_after;
+  deps_.control.Post(
+      [this, balance, region_bytes] { balancer_.SetOptions(balance, region_bytes); });
+}
+
+void Scheduler::TransferLeadership(RegionId region, PeerId to) {
+  // Replicating the locks reads the engine, and the caller may be the control executor.
+  deps_.requests.Post([this, region, to] {
+    kv::HandLocksOver(deps_.store, deps_.transactions, deps_.control, region,
+                      [this, region, to] { deps_.store.TransferLeadership(region, to); });
+  });
+}
+
+bool Scheduler::CanHandOver() const {
+  return !LeaderHandover()
+              .Next(deps_.placement.self(), deps_.store.Gates(), deps_.placement.Stores(),
+                    deps_.clock.Now())
+              .empty();
+}
+
+DrawnCluster Scheduler::Draw(Duration uptime) const {
+  DrawnCluster drawn = DrawCluster(deps_.placement, dead_after_, /*at_least=*/uptime);
+  drawn.move_ages = balancer_.moves().Ages(deps_.cluster_clock.Now());
+  return drawn;
+}
+
+}  // namespace rutile::schedule

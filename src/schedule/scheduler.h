@@ -1,0 +1,91 @@
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+
+#include "base/diagnostics/log.h"
+#include "base/diagnostics/problem.h"
+#include "base/ids.h"
+#include "base/live.h"
+#include "base/time.h"
+#include "engine/kv_engine.h"
+#include "env/env.h"
+#include "kv/txn/txn_scheduler.h"
+#include "placement/placement.h"
+#include "schedule/balance/balancer.h"
+#include "schedule/balance/cluster_view_builder.h"
+#include "schedule/balance/peer_disks.h"
+#include "schedule/load/load_monitor.h"
+#include "schedule/region/region_merger.h"
+#include "schedule/region/region_splitter.h"
+#include "store/store.h"
+
+namespace rutile::schedule {
+
+// A node's part in region scheduling: splits, merges, rebalancing and leader transfers.
+//
+// Every node measures, splits and merges the regions that it leads, and executes operators for
+// them. The balancer also creates operators, but only on the placement leader. This class owns
+// these components and connects them.
+//
+// Thread-safe. Destroy it only after the executors have stopped.
+class Scheduler {
+ public:
+  // These must outlive the object and the tasks that it posts.
+  struct Deps {
+    store::Store& store;
+    engine::KvEngine& engine;
+    kv::TxnScheduler& transactions;
+    placement::Placement& placement;
+    PeerDisks& peer_disks;  // The scheduler keeps it up to date.
+    Executor& control;      // Its tasks must not block.
+    Executor& background;   // Its tasks may block on the engine or the disk.
+    Executor& requests;     // Its tasks may read the engine.
+    const Clock& clock;
+    const Clock& cluster_clock;
+    Logger& logger;
+    ProblemRegistry& problems;
+    // Returns the number of client requests so far. It must be thread-safe.
+    std::function<std::uint64_t()> requests_so_far;
+  };
+
+  Scheduler(const RegionSplitter::Options& split, const Balancer::Options& balance, Deps deps);
+
+  // Resumes the merges that a restart has interrupted. REQUIRES: the store has not started.
+  void ResumeMerges() { merger_->Start(); }
+  // Starts the timers. REQUIRES: the store has started.
+  void Start();
+  // Changes the target region size and the balancer's options at run time.
+  void Reconfigure(std::uint64_t region_bytes, const Balancer::Options& balance);
+
+  // Transfers the leadership of a region that is led here, after replicating its in-memory
+  // pessimistic locks.
+  void TransferLeadership(RegionId region, PeerId to);
+  // Returns whether this node leads a region that another store could lead now.
+  bool CanHandOver() const;
+
+  // Returns the cluster as this node sees it. A store that has never reported counts as
+  // disconnected for `uptime`.
+  DrawnCluster Draw(Duration uptime) const;
+  // Returns how long a store may be disconnected before its replicas are replaced.
+  Duration dead_after() const { return dead_after_; }
+
+  RegionSplitter& splitter() { return splitter_; }
+  RegionMerger& merger() { return *merger_; }
+  Balancer& balancer() { return balancer_; }
+  const LoadWatch& load() const { return load_; }
+
+ private:
+  void RefreshPeerDisks();
+
+  const Deps deps_;
+  // A copy of the balancer's option that any thread may read.
+  Live<Duration> dead_after_;
+  RegionSplitter splitter_;
+  const std::shared_ptr<RegionMerger> merger_;  // The store holds a weak pointer to it.
+  Balancer balancer_;
+  LoadWatch load_;
+};
+
+}  // namespace rutile::schedule
