@@ -255,6 +255,17 @@ class TidyTest(unittest.TestCase):
             self.plant('src/transport/h2/a.cc', f'#include "{named}"\n')
             self.assert_finds(f'transport_h2/ may not include {room}/')
 
+    def test_the_client_depends_on_the_transport_and_not_the_reverse(self):
+        self.plant('src/client/CMakeLists.txt', 'rutile_library(client SOURCES a.cc DEPS transport)\n')
+        self.plant('src/client/a.cc', '#include "transport/unary_channel.h"\n')
+        self.assertEqual(self.found(), [])
+        self.plant('src/transport/a.h', '#pragma once\n#include "client/channel.h"\n')
+        self.assert_finds('transport/ may not include client/')
+        self.plant('src/transport/a.h', '#pragma once\n')
+        self.plant('src/transport/CMakeLists.txt', 'rutile_library(transport_h2 SOURCES h2/a.cc)\n')
+        self.plant('src/transport/h2/a.cc', '#include "client/tls_files.h"\n')
+        self.assert_finds('transport_h2/ may not include client/')
+
     def test_a_pure_room_takes_nothing_impure(self):
         for named in ('<thread>', '<mutex>', '<chrono>', '<random>', '<atomic>', '<fstream>', '<sys/socket.h>',
                       '<google/protobuf/message.h>', '<rocksdb/db.h>', '<grpcpp/grpcpp.h>', '"base/mutex.h"'):

@@ -21,7 +21,7 @@ rutile_library(client
     txn_client.cc
     txn_error.cc
     write_buffer.cc
-  DEPS base codec env proto)
+  DEPS base codec env proto transport)
 
 # The two clients with all that they need, on this machine and over gRPC: what programs link.
 rutile_library(client_grpc

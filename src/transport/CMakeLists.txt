@@ -3,8 +3,8 @@ find_package(OpenSSL 3 REQUIRED)
 find_package(ZLIB REQUIRED)
 
 # The interfaces of calls and streams, which simulated nodes implement too. Headers only.
-rutile_library(transport DEPS base client)
-rutile_install(transport IN client)
+rutile_library(transport DEPS base)
+rutile_install(transport IN client CLIENT tls_files.h unary_channel.h)
 
 # gRPC over HTTP/2 with TLS: the code that both ends of a connection share, and the calling end.
 rutile_library(transport_h2
@@ -19,7 +19,7 @@ rutile_library(transport_h2
     h2/listen_address.cc
     h2/message_reader.cc
     h2/tls.cc
-  DEPS base env client proto transport
+  DEPS base env proto transport
   LIBS Nghttp2::nghttp2 OpenSSL::SSL ZLIB::ZLIB)
 rutile_install(transport_h2 IN client)
 

@@ -7,8 +7,8 @@
 
 #include "base/status.h"
 #include "base/time.h"
-#include "client/channel.h"
 #include "transport/stream.h"
+#include "transport/unary_channel.h"
 
 namespace rutile::transport {
 
@@ -32,7 +32,7 @@ struct ChannelOptions {
 // whose server cannot be reached fail with kIoError at once rather than wait for it.
 //
 // Safe from any thread.
-class Channel : public client::Channel {
+class Channel : public UnaryChannel {
  public:
   // Calls `method`, "/package.Service/Call", with encoded messages.
   void Call(std::string method, std::string request, Duration timeout, Callback done) override = 0;

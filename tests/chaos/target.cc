@@ -22,9 +22,9 @@ std::string FromEnvironment(const char* name) {
 }  // namespace
 
 Target::Target() {
-  const client::TlsFiles tls = {.ca = FromEnvironment("RUTILE_TLS_CA"),
-                                .cert = FromEnvironment("RUTILE_TLS_CERT"),
-                                .key = FromEnvironment("RUTILE_TLS_KEY")};
+  const transport::TlsFiles tls = {.ca = FromEnvironment("RUTILE_TLS_CA"),
+                                   .cert = FromEnvironment("RUTILE_TLS_CERT"),
+                                   .key = FromEnvironment("RUTILE_TLS_KEY")};
   if (!tls.empty())
     options_.tls = transport::TlsContext::Load(tls, transport::TlsContext::Side::kClient).value();
   std::ifstream(FromEnvironment("RUTILE_TOKEN_FILE")) >> options_.token;

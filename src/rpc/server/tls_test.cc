@@ -25,7 +25,7 @@ using Side = transport::TlsContext::Side;
 class TlsTest : public ::testing::Test {
  protected:
   // Answers with the key as the value.
-  void Serve(const client::TlsFiles& files) {
+  void Serve(const transport::TlsFiles& files) {
     Methods methods;
     methods.Handle<RawGetRequest, RawGetResponse>(
         kRawGet, [](const RawGetRequest& request, RawGetResponse* response, Done done) {
@@ -36,7 +36,7 @@ class TlsTest : public ::testing::Test {
     if (!files.empty()) options.tls = transport::TlsContext::Load(files, Side::kServer).value();
     server_ = StartLocal(std::move(methods), options);
   }
-  std::unique_ptr<transport::Channel> Connect(const client::TlsFiles& files,
+  std::unique_ptr<transport::Channel> Connect(const transport::TlsFiles& files,
                                               const std::string& host = "127.0.0.1") {
     transport::ChannelOptions options;
     if (!files.empty()) options.tls = transport::TlsContext::Load(files, Side::kClient).value();
@@ -52,13 +52,13 @@ class TlsTest : public ::testing::Test {
     return status;
   }
   // Why a client with these files gets no answer.
-  std::string Refusal(const client::TlsFiles& files, const std::string& host = "127.0.0.1") {
+  std::string Refusal(const transport::TlsFiles& files, const std::string& host = "127.0.0.1") {
     const Status status = Get(*Connect(files, host));
     // A server that refuses a client says so when that has begun to speak.
     EXPECT_TRUE(status.code() == Code::kIoError || status.code() == Code::kUnavailable);
     return status.ToString();
   }
-  static std::string LoadError(const client::TlsFiles& files, Side side) {
+  static std::string LoadError(const transport::TlsFiles& files, Side side) {
     const auto loaded = transport::TlsContext::Load(files, side);
     EXPECT_EQ(loaded.status().code(), Code::kInvalidArgument);
     return loaded.status().ToString();
@@ -72,8 +72,8 @@ class TlsTest : public ::testing::Test {
   rutile::testing::TemporaryDirectory directory_;
   TestAuthority ours_{directory_.path(), "ours"};
   TestAuthority others_{directory_.path(), "others"};
-  const client::TlsFiles node_ = ours_.Issue("IP:127.0.0.1");
-  const client::TlsFiles user_ = ours_.Issue("DNS:user");
+  const transport::TlsFiles node_ = ours_.Issue("IP:127.0.0.1");
+  const transport::TlsFiles user_ = ours_.Issue("DNS:user");
   std::unique_ptr<Server> server_;
 };
 
@@ -122,7 +122,7 @@ TEST_F(TlsTest, AServerWithAnothersNameIsRefused) {
 TEST_F(TlsTest, AClientShowsACertificateWhereTheServerHasACA) {
   Serve(node_);
   EXPECT_THAT(Refusal({.ca = ours_.ca()}), HasSubstr("certificate required"));
-  client::TlsFiles stranger = others_.Issue("DNS:user");
+  transport::TlsFiles stranger = others_.Issue("DNS:user");
   stranger.ca = ours_.ca();
   EXPECT_THAT(Refusal(stranger), HasSubstr("unknown ca"));
   EXPECT_TRUE(Get(*Connect(user_)).ok());

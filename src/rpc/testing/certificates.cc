@@ -63,9 +63,9 @@ TestAuthority::TestAuthority(std::string directory, const std::string& name)
 
 TestAuthority::~TestAuthority() = default;
 
-client::TlsFiles TestAuthority::Issue(const std::string& host) {
+transport::TlsFiles TestAuthority::Issue(const std::string& host) {
   const std::string stem = directory_ + "/" + name_ + "-" + std::to_string(++issued_);
-  client::TlsFiles files{.ca = ca_, .cert = stem + ".pem", .key = stem + ".key"};
+  transport::TlsFiles files{.ca = ca_, .cert = stem + ".pem", .key = stem + ".key"};
   const Key key = NewKey();
   const Certificate certificate = NewCertificate("somebody", key.get(), 1 + issued_);
   X509_set_issuer_name(certificate.get(), X509_get_subject_name(certificate_.get()));

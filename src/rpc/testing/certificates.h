@@ -3,7 +3,7 @@
 #include <memory>
 #include <string>
 
-#include "client/tls_files.h"
+#include "transport/tls_files.h"
 
 struct evp_pkey_st;
 struct x509_st;
@@ -23,7 +23,7 @@ class TestAuthority {
   const std::string& ca() const { return ca_; }
   // A certificate and its key for whoever is reached at `host`, "IP:127.0.0.1" or "DNS:name", with
   // this authority as the one to trust.
-  client::TlsFiles Issue(const std::string& host);
+  transport::TlsFiles Issue(const std::string& host);
 
  private:
   const std::string directory_;

@@ -87,7 +87,7 @@ std::string CommonNameOf(const X509* certificate) {
   return name;
 }
 
-Status LoadOwn(SSL_CTX* context, const client::TlsFiles& files) {
+Status LoadOwn(SSL_CTX* context, const TlsFiles& files) {
   RUTILE_RETURN_IF_ERROR(CheckReadable("the certificate", files.cert));
   if (::SSL_CTX_use_certificate_chain_file(context, files.cert.c_str()) != 1) {
     return BadFile("the certificate", files.cert, TakeReason(),
@@ -114,7 +114,7 @@ Status LoadTrusted(SSL_CTX* context, const std::string& ca) {
   return {};
 }
 
-Status Set(SSL_CTX* context, const client::TlsFiles& files, TlsContext::Side side) {
+Status Set(SSL_CTX* context, const TlsFiles& files, TlsContext::Side side) {
   ::SSL_CTX_set_min_proto_version(context, TLS1_2_VERSION);
   // Every connection lives long: to resume one would save little, and be one thing more to trust.
   ::SSL_CTX_set_options(context,
@@ -146,7 +146,7 @@ Status Set(SSL_CTX* context, const client::TlsFiles& files, TlsContext::Side sid
 
 }  // namespace
 
-Result<std::shared_ptr<TlsContext>> TlsContext::Load(const client::TlsFiles& files, Side side) {
+Result<std::shared_ptr<TlsContext>> TlsContext::Load(const TlsFiles& files, Side side) {
   ::ERR_clear_error();
   SSL_CTX* context =
       ::SSL_CTX_new(side == Side::kServer ? ::TLS_server_method() : ::TLS_client_method());

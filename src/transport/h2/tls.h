@@ -6,7 +6,7 @@
 
 #include "base/mutex.h"
 #include "base/status.h"
-#include "client/tls_files.h"
+#include "transport/tls_files.h"
 
 struct ssl_ctx_st;
 struct ssl_st;
@@ -21,7 +21,7 @@ class TlsContext {
 
   // Reads the files. A server needs a certificate and its key, and asks clients for theirs if
   // `files.ca` is given. kInvalidArgument names the file, what is wrong with it, and what to do.
-  static Result<std::shared_ptr<TlsContext>> Load(const client::TlsFiles& files, Side side);
+  static Result<std::shared_ptr<TlsContext>> Load(const TlsFiles& files, Side side);
   ~TlsContext();
   TlsContext(const TlsContext&) = delete;
   TlsContext& operator=(const TlsContext&) = delete;
