@@ -9,6 +9,7 @@ rutile_install(transport IN client CLIENT tls_files.h unary_channel.h)
 # gRPC over HTTP/2 with TLS: the code that both ends of a connection share, and the calling end.
 rutile_library(transport_h2
   SOURCES
+    h2/buffered_socket.cc
     h2/certificate.cc
     h2/connector.cc
     h2/grpc_framing.cc
@@ -16,14 +17,20 @@ rutile_library(transport_h2
     h2/h2_connection.cc
     h2/h2_sender.cc
     h2/inflater.cc
+    h2/keepalive_monitor.cc
     h2/listen_address.cc
     h2/message_reader.cc
+    h2/protocol_detector.cc
     h2/tls.cc
   DEPS base env proto transport
   LIBS Nghttp2::nghttp2 OpenSSL::SSL ZLIB::ZLIB)
 rutile_install(transport_h2 IN client)
 
 rutile_test(transport
-  SOURCES h2/message_reader_test.cc
+  SOURCES
+    h2/buffered_socket_test.cc
+    h2/keepalive_monitor_test.cc
+    h2/message_reader_test.cc
+    h2/protocol_detector_test.cc
   DEPS base env proto transport_h2
   LIBS ZLIB::ZLIB)

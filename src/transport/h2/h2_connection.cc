@@ -2,13 +2,10 @@
 
 #include <nghttp2/nghttp2.h>
 #include <sys/epoll.h>
-#include <sys/socket.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <array>
-#include <cerrno>
-#include <cstring>
 #include <utility>
 
 #include "base/check.h"
@@ -32,8 +29,6 @@ constexpr Duration kHoldAnswers = Microseconds(150);
 constexpr std::size_t kWriteBytes = 256u << 10;
 constexpr std::size_t kKeptBytes = 16u << 10;
 constexpr std::string_view kUnimplemented = "12";  // A status of gRPC.
-// A client without a stream costs little, and many are there: they are probed so much more seldom.
-constexpr int kIdleIntervals = 6;
 constexpr Duration kLeastWait = Seconds(1);
 // Cancelled calls that a client may have in a row, and a second: far above what a busy one does.
 constexpr std::uint64_t kResetBurst = 100'000;
@@ -65,12 +60,6 @@ void Empty(std::string* buffer) {
   } else {
     buffer->clear();
   }
-}
-
-// By the first two letters of a method. HTTP/2 begins with "PRI".
-bool BeginsHttp1(std::string_view bytes) {
-  constexpr std::array<std::string_view, 7> kMethods = {"GE", "HE", "PO", "PU", "PA", "DE", "OP"};
-  return std::ranges::find(kMethods, bytes.substr(0, 2)) != kMethods.end();
 }
 
 Status Unavailable(const std::string& why) { return Status(Code::kUnavailable, why); }
@@ -394,18 +383,15 @@ H2Connection::H2Connection(posix::EventLoop& loop, const Options& options, bool 
     : loop_(loop),
       options_(options),
       is_server_(is_server),
-      speaks_(options.takes_http1 ? Speaks::kUnknown : Speaks::kHttp2) {}
+      detector_(options.takes_http1),
+      keepalive_(options.keepalive_interval, options.keepalive_timeout) {}
 
-H2Connection::~H2Connection() {
-  nghttp2_session_del(session_);
-  if (fd_ >= 0) ::close(fd_);
-}
+H2Connection::~H2Connection() { nghttp2_session_del(session_); }
 
 void H2Connection::Start(int fd, std::string peer) {
-  fd_ = fd;
+  socket_.Open(fd, /*is_connected=*/is_server_);
   peer_ = std::move(peer);
   self_ = shared_from_this();
-  connected_ = is_server_;
   if (options_.tls != nullptr) tls_ = std::make_unique<TlsSession>(options_.tls, options_.host);
   const int error = is_server_ ? nghttp2_session_server_new2(&session_, H2Callbacks::Table(), this,
                                                              H2Callbacks::ServerOptions())
@@ -420,9 +406,9 @@ void H2Connection::Start(int fd, std::string peer) {
           : nghttp2_settings_entry{NGHTTP2_SETTINGS_ENABLE_PUSH, 0}};
   nghttp2_submit_settings(session_, NGHTTP2_FLAG_NONE, settings.data(), settings.size());
   nghttp2_session_set_local_window_size(session_, NGHTTP2_FLAG_NONE, 0, kConnectionWindow);
-  watch_ = loop_.Watch(fd_, this);
-  last_received_ = posix::PosixClock().Now();
-  KeepAlive(options_.keepalive_interval);
+  watch_ = loop_.Watch(fd, this);
+  keepalive_.Start(posix::PosixClock().Now());
+  ScheduleKeepAliveCheck(options_.keepalive_interval);
   MarkDirty();
 }
 
@@ -519,23 +505,15 @@ void H2Connection::OnShutdown() {
 
 void H2Connection::OnEvents(std::uint32_t events) {
   if (!is_open()) return;
-  if (!connected_) {
-    int error = 0;
-    socklen_t size = sizeof error;
-    ::getsockopt(fd_, SOL_SOCKET, SO_ERROR, &error, &size);
-    if (error != 0) return Break(Unavailable(std::strerror(error)));
-    if ((events & EPOLLOUT) == 0) return;
-    connected_ = true;
-    last_received_ = posix::PosixClock().Now();
+  if (!socket_.is_connected()) {
+    if (Status status = socket_.CheckConnect(events); !status.ok()) return Break(std::move(status));
+    if (!socket_.is_connected()) return;
+    keepalive_.Start(posix::PosixClock().Now());
     if (tls_ == nullptr) OnConnected();
   }
-  if ((events & EPOLLOUT) != 0) {
-    writable_ = true;
-    MarkDirty();
-  }
-  // No further event follows this one: what comes before the end must be read together with it.
-  if ((events & (EPOLLRDHUP | EPOLLHUP | EPOLLERR)) != 0) hung_up_ = true;
-  if ((events & EPOLLIN) != 0 || hung_up_) ReadSocket();
+  const bool must_read = socket_.OnEvents(events);
+  if ((events & EPOLLOUT) != 0) MarkDirty();
+  if (must_read) ReadSocket();
 }
 
 Status H2Connection::Ended(std::string how) const {
@@ -546,55 +524,46 @@ Status H2Connection::Ended(std::string how) const {
 }
 
 void H2Connection::ReadSocket() {
-  static thread_local std::array<std::uint8_t, kReadBytes> buffer;
+  static thread_local std::array<char, kReadBytes> buffer;
   const std::shared_ptr<H2Connection> stay = shared_from_this();
   for (int reads = 0; is_open() && (broken_.ok() || closing_); ++reads) {
     // In the next round: this one flushes first, and other sockets have their turn.
     if (reads == kReadsPerEvent) return loop_.PostAfter(Duration(), [stay] { stay->ReadSocket(); });
-    const ssize_t size = ::recv(fd_, buffer.data(), buffer.size(), 0);
-    if (size == 0) return Break(Ended("the other side closed the connection"));
-    if (size < 0) {
-      if (errno == EINTR) continue;
-      if (errno != EAGAIN) Break(Ended(std::strerror(errno)));
-      return;
+    const Result<BufferedSocket::Received> received = socket_.Read(buffer);
+    if (!received.ok()) return Break(Ended(std::string(received.status().message())));
+    if (std::string_view bytes = received.value().bytes; !bytes.empty()) {
+      keepalive_.OnReceived(posix::PosixClock().Now());
+      std::string decrypted;
+      if (tls_ != nullptr) bytes = decrypted = Decrypt(bytes);
+      if (!Hear(bytes)) return;
+      MarkDirty();  // Window updates and acknowledgements.
     }
-    last_received_ = posix::PosixClock().Now();
-    probed_ = {};
-    std::string_view said(reinterpret_cast<const char*>(buffer.data()),
-                          static_cast<std::size_t>(size));
-    std::string decrypted;
-    if (tls_ != nullptr) said = decrypted = Decrypt(said);
-    if (!Hear(said)) return;
-    MarkDirty();  // Window updates and acknowledgements.
-    // A short read has emptied the socket; what comes later raises another event.
-    if (static_cast<std::size_t>(size) < buffer.size() && !hung_up_) return;
+    if (!received.value().has_more) return;
   }
 }
 
 bool H2Connection::Hear(std::string_view said) {
-  if (speaks_ == Speaks::kUnknown) {
-    first_bytes_.append(said);
-    if (first_bytes_.size() < 2) return true;
-    std::string all = std::move(first_bytes_);
-    if (BeginsHttp1(all)) {
-      ReleaseToHttp1(std::move(all));
-      return false;
-    }
-    speaks_ = Speaks::kHttp2;
-    // The settings have waited for this. Who speaks neither learns from them what is spoken here.
-    WriteSocket();
-    return Hear(all);
+  using Protocol = ProtocolDetector::Protocol;
+  if (detector_.is_http2()) return Decode(said);
+  const Protocol protocol = detector_.Feed(said);
+  if (protocol == Protocol::kUnknown) return true;
+  if (protocol == Protocol::kHttp1) {
+    ReleaseToHttp1(detector_.TakeBuffered());
+    return false;
   }
-  return Decode(said);
+  // The SETTINGS frame was held back until now. It goes out before decoding can fail, so that a
+  // client of some other protocol learns what this port speaks.
+  WriteSocket();
+  return Decode(detector_.TakeBuffered());
 }
 
 void H2Connection::ReleaseToHttp1(std::string received) {
-  loop_.Unwatch(fd_, std::exchange(watch_, 0));
-  OnHttp1({.fd = std::exchange(fd_, -1),
+  loop_.Unwatch(socket_.fd(), std::exchange(watch_, 0));
+  OnHttp1({.fd = socket_.Release(),
            .peer = peer_,
            .tls = std::move(tls_),
            .received = std::move(received),
-           .unsent = out_.substr(out_sent_)});
+           .unsent = std::string(socket_.unsent())});
   broken_ = Unavailable("the client speaks HTTP/1");
   Lose();
 }
@@ -606,7 +575,7 @@ void H2Connection::OnHttp1(AcceptedSocket socket) { ::close(socket.fd); }
 // wait while the other works through all calls. So the first answers leave while it goes on.
 bool H2Connection::Decode(std::string_view said) {
   std::size_t step = is_server_ ? kDecodeBytes : said.size();
-  Instant answered = last_received_;
+  Instant answered = keepalive_.last_received();
   while (!said.empty()) {
     const std::string_view part = said.substr(0, step);
     said.remove_prefix(part.size());
@@ -641,11 +610,11 @@ std::string H2Connection::Decrypt(std::string_view received) {
 
 bool H2Connection::Encode() {
   if (tls_ != nullptr) return EncodeEncrypted();
-  return EncodeTo(&out_, out_sent_);
+  return EncodeTo(socket_.output(), socket_.unsent().size());
 }
 
 bool H2Connection::EncodeEncrypted() {
-  if (tls_->is_ready() && !tls_->has_failed() && out_.size() - out_sent_ < kWriteBytes) {
+  if (tls_->is_ready() && !tls_->has_failed() && socket_.unsent().size() < kWriteBytes) {
     std::string said;
     if (!EncodeTo(&said, 0)) return false;
     if (Status status = tls_->Say(said); !status.ok()) {
@@ -653,13 +622,13 @@ bool H2Connection::EncodeEncrypted() {
       return false;
     }
   }
-  tls_->TakeOutput(&out_);
+  tls_->TakeOutput(socket_.output());
   return true;
 }
 
-bool H2Connection::EncodeTo(std::string* out, std::size_t sent) {
-  if (speaks_ != Speaks::kHttp2) return true;
-  while (out->size() - sent < kWriteBytes) {
+bool H2Connection::EncodeTo(std::string* out, std::size_t queued) {
+  if (!detector_.is_http2()) return true;
+  while (queued < kWriteBytes) {
     const std::uint8_t* frame = nullptr;
     const ssize_t size = nghttp2_session_mem_send(session_, &frame);
     if (size < 0) {
@@ -668,26 +637,15 @@ bool H2Connection::EncodeTo(std::string* out, std::size_t sent) {
     }
     if (size == 0) break;
     out->append(reinterpret_cast<const char*>(frame), static_cast<std::size_t>(size));
+    queued += static_cast<std::size_t>(size);
   }
   return true;
 }
 
 void H2Connection::WriteSocket() {
-  while (writable_) {
-    if (!Encode() || out_.empty()) return;
-    const ssize_t size =
-        ::send(fd_, out_.data() + out_sent_, out_.size() - out_sent_, MSG_NOSIGNAL);
-    if (size < 0) {
-      if (errno == EINTR) continue;
-      if (errno != EAGAIN) return Break(Unavailable(std::strerror(errno)));
-      writable_ = false;
-      return;
-    }
-    out_sent_ += static_cast<std::size_t>(size);
-    if (out_sent_ == out_.size()) {
-      out_.clear();
-      out_sent_ = 0;
-    }
+  while (socket_.is_writable()) {
+    if (!Encode() || socket_.unsent().empty()) return;
+    if (Status status = socket_.Write(); !status.ok()) return Break(std::move(status));
   }
 }
 
@@ -703,7 +661,7 @@ void H2Connection::Flush() {
   const std::shared_ptr<H2Connection> stay = shared_from_this();
   dirty_ = false;
   if (!is_open()) return;
-  if (connected_ && (broken_.ok() || closing_)) WriteSocket();
+  if (socket_.is_connected() && (broken_.ok() || closing_)) WriteSocket();
   if (!broken_.ok()) return Lose();
   TellDrained();
   OnFlushed();
@@ -720,8 +678,8 @@ void H2Connection::Lose() {
   if (!is_open()) return;
   const std::shared_ptr<H2Connection> stay = std::exchange(self_, nullptr);
   nghttp2_session_del(std::exchange(session_, nullptr));
-  if (watch_ != 0) loop_.Unwatch(fd_, watch_);
-  if (fd_ >= 0) ::close(std::exchange(fd_, -1));
+  if (watch_ != 0) loop_.Unwatch(socket_.fd(), watch_);
+  socket_.Close();
   const Status why = broken_;
   std::map<std::int32_t, std::shared_ptr<H2Stream>> streams;
   streams.swap(streams_);
@@ -732,34 +690,27 @@ void H2Connection::Lose() {
   OnLost(why);
 }
 
-void H2Connection::KeepAlive(Duration wait) {
-  loop_.PostAfter(std::max(wait, kLeastWait), [weak = weak_from_this()] {
+void H2Connection::ScheduleKeepAliveCheck(Duration delay) {
+  loop_.PostAfter(std::max(delay, kLeastWait), [weak = weak_from_this()] {
     const std::shared_ptr<H2Connection> connection = weak.lock();
     if (connection == nullptr || !connection->is_open()) return;
-    connection->KeepAlive(connection->LookForLife());
+    connection->ScheduleKeepAliveCheck(connection->CheckKeepAlive());
   });
 }
 
-Duration H2Connection::LookForLife() {
+Duration H2Connection::CheckKeepAlive() {
   const Instant now = posix::PosixClock().Now();
-  if (probed_ == Instant()) {
-    const bool is_idle = is_server_ && streams_.empty();
-    const Duration most = options_.keepalive_interval * (is_idle ? kIdleIntervals : 1);
-    // A stream may begin meanwhile.
-    if (out_.empty()) std::string().swap(out_);  // What was written once takes no room for ever.
-    if (const Duration silent = now - last_received_; silent < most) {
-      return std::min(most - silent, options_.keepalive_interval);
-    }
-    probed_ = now;
+  // This timer also returns the memory that a past burst of writes has left behind.
+  if (!keepalive_.is_ping_outstanding()) socket_.ShrinkOutput();
+  const auto [action, next_check] = keepalive_.Check(now, is_server_ && streams_.empty());
+  if (action == KeepAliveMonitor::Action::kSendPing) {
     nghttp2_submit_ping(session_, NGHTTP2_FLAG_NONE, nullptr);
     MarkDirty();
-    return options_.keepalive_timeout;
-  }
-  if (now - probed_ >= options_.keepalive_timeout) {
+  } else if (action == KeepAliveMonitor::Action::kClose) {
     Break(Unavailable("no sign of life for " +
-                      std::to_string(ToMilliseconds(now - last_received_)) + " ms"));
+                      std::to_string(ToMilliseconds(now - keepalive_.last_received())) + " ms"));
   }
-  return options_.keepalive_timeout;
+  return next_check;
 }
 
 }  // namespace rutile::transport

@@ -15,8 +15,11 @@
 #include "base/time.h"
 #include "env/posix/event_loop.h"
 #include "transport/h2/accepted_socket.h"
+#include "transport/h2/buffered_socket.h"
+#include "transport/h2/keepalive_monitor.h"
 #include "transport/h2/message_reader.h"
 #include "transport/h2/metadata.h"
+#include "transport/h2/protocol_detector.h"
 #include "transport/h2/tls.h"
 
 struct nghttp2_session;
@@ -124,8 +127,16 @@ class H2Stream : public MessageReader::Taker, public std::enable_shared_from_thi
   bool end_told_ = false;
 };
 
-// One connection of HTTP/2, of a server or a client, on a socket that it owns and on a loop that
-// outlives it. It keeps itself alive until it is lost or closed. Owner only.
+// One HTTP/2 connection, of a server or a client, and its streams.
+//
+// Received bytes pass from the socket through TLS and the protocol detector to an nghttp2 session,
+// whose callbacks drive the streams. Sending is deferred: work marks the connection dirty, and the
+// event loop flushes it once at the end of the round, so that many calls share one system call.
+// An error is likewise only recorded, and the flush tears the connection down.
+//
+// The connection keeps itself alive until it is lost or closed. The loop must outlive it.
+//
+// Not thread-safe: used only by the owner of its event loop.
 class H2Connection : public posix::EventLoop::Watcher,
                      public posix::EventLoop::Flusher,
                      public std::enable_shared_from_this<H2Connection> {
@@ -199,8 +210,6 @@ class H2Connection : public posix::EventLoop::Watcher,
   friend class H2Stream;
   friend struct H2Callbacks;
 
-  enum class Speaks : std::uint8_t { kUnknown, kHttp2 };
-
   void OnEvents(std::uint32_t events) final;
   void OnShutdown() final;
   void Flush() final;
@@ -221,15 +230,14 @@ class H2Connection : public posix::EventLoop::Watcher,
   // Lets nghttp2 encode what waits, up to a bound. False when it failed.
   bool Encode();
   bool EncodeEncrypted();
-  // Appends to `out`, of which `sent` bytes are gone already.
-  bool EncodeTo(std::string* out, std::size_t sent);
+  // Appends frames to `out`, which already holds `queued` unsent bytes.
+  bool EncodeTo(std::string* out, std::size_t queued);
   void TellDrained();
   void Break(Status why);
   void Lose();
-  // Looks after the connection when it has been silent for so much longer.
-  void KeepAlive(Duration wait);
-  // Probes or breaks the connection if it is time; returns when it is the next time.
-  Duration LookForLife();
+  void ScheduleKeepAliveCheck(Duration delay);
+  // Pings or breaks the connection if that is due. Returns the delay until the next check.
+  Duration CheckKeepAlive();
   void AddUnsent(std::size_t bytes);
   void DropUnsent(std::size_t bytes);
   void Adopt(std::int32_t id, std::shared_ptr<H2Stream> stream);
@@ -240,26 +248,26 @@ class H2Connection : public posix::EventLoop::Watcher,
   const Options options_;
   const bool is_server_;
   std::string peer_;
-  int fd_ = -1;
-  posix::EventLoop::WatchId watch_ = 0;
+  BufferedSocket socket_;
+  posix::EventLoop::WatchId watch_ = 0;  // 0 while the loop does not watch the socket.
+  std::unique_ptr<TlsSession> tls_;      // Null if the connection is not encrypted.
+  ProtocolDetector detector_;
+  KeepAliveMonitor keepalive_;
+
+  // Both are set from Start until the connection is lost.
   nghttp2_session* session_ = nullptr;
-  std::shared_ptr<H2Connection> self_;  // While the socket is open.
+  std::shared_ptr<H2Connection> self_;
+
   std::map<std::int32_t, std::shared_ptr<H2Stream>> streams_;
-  std::vector<std::shared_ptr<H2Stream>> drained_;  // Have nothing left to send.
-  std::string out_;                                 // Encoded.
-  std::size_t out_sent_ = 0;
-  std::size_t unsent_ = 0;  // In out_ of the streams.
-  Speaks speaks_;
-  std::string first_bytes_;  // While they do not tell what the client speaks.
-  bool connected_ = false;
-  std::unique_ptr<TlsSession> tls_;  // Null: nothing is encrypted.
-  bool writable_ = false;
-  bool dirty_ = false;
-  bool closing_ = false;  // Broken once out_ is sent.
-  Status broken_;         // Not OK: the connection is lost at the end of the round.
-  bool hung_up_ = false;  // The other side sends no more than what is in the socket.
-  Instant last_received_ = {};
-  Instant probed_ = {};  // When a ping was sent that nothing has followed; zero: none.
+  // The streams whose output has been encoded completely since the last flush.
+  std::vector<std::shared_ptr<H2Stream>> drained_;
+  // The sum of unsent() over streams_. The same amount is charged to options_.unsent.
+  std::size_t unsent_ = 0;
+
+  bool dirty_ = false;  // A flush is scheduled.
+  // If this is an error, the next flush tears the connection down and reports it to the streams.
+  Status broken_;
+  bool closing_ = false;  // That flush writes the pending output first.
 };
 
 }  // namespace rutile::transport

@@ -1,0 +1,79 @@
+#include "transport/h2/buffered_socket.h"
+
+#include <sys/epoll.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <cstring>
+#include <utility>
+
+namespace rutile::transport {
+
+namespace {
+
+Status SocketError(int error) { return Status(Code::kUnavailable, std::strerror(error)); }
+
+}  // namespace
+
+void BufferedSocket::Open(int fd, bool is_connected) {
+  fd_ = fd;
+  connected_ = is_connected;
+}
+
+void BufferedSocket::Close() {
+  if (fd_ >= 0) ::close(Release());
+}
+
+int BufferedSocket::Release() { return std::exchange(fd_, -1); }
+
+Status BufferedSocket::CheckConnect(std::uint32_t events) {
+  int error = 0;
+  socklen_t size = sizeof error;
+  ::getsockopt(fd_, SOL_SOCKET, SO_ERROR, &error, &size);
+  if (error != 0) return SocketError(error);
+  if ((events & EPOLLOUT) != 0) connected_ = true;
+  return {};
+}
+
+bool BufferedSocket::OnEvents(std::uint32_t events) {
+  if ((events & EPOLLOUT) != 0) writable_ = true;
+  if ((events & (EPOLLRDHUP | EPOLLHUP | EPOLLERR)) != 0) hung_up_ = true;
+  return (events & EPOLLIN) != 0 || hung_up_;
+}
+
+Result<BufferedSocket::Received> BufferedSocket::Read(std::span<char> buffer) {
+  const ssize_t result = ::recv(fd_, buffer.data(), buffer.size(), 0);
+  if (result == 0) return Status(Code::kUnavailable, "the other side closed the connection");
+  if (result < 0) {
+    if (errno != EINTR && errno != EAGAIN) return SocketError(errno);
+    return Received{.has_more = errno == EINTR};
+  }
+  // A short read has emptied the socket, which saves the read that would return EAGAIN. After a
+  // hang-up, the caller must still read on to see the end of the stream.
+  const auto size = static_cast<std::size_t>(result);
+  return Received{.bytes = {buffer.data(), size}, .has_more = size == buffer.size() || hung_up_};
+}
+
+Status BufferedSocket::Write() {
+  const std::string_view bytes = unsent();
+  const ssize_t size = ::send(fd_, bytes.data(), bytes.size(), MSG_NOSIGNAL);
+  if (size < 0) {
+    if (errno == EINTR) return {};
+    if (errno != EAGAIN) return SocketError(errno);
+    writable_ = false;
+    return {};
+  }
+  sent_ += static_cast<std::size_t>(size);
+  if (sent_ == output_.size()) {
+    output_.clear();
+    sent_ = 0;
+  }
+  return {};
+}
+
+void BufferedSocket::ShrinkOutput() {
+  if (output_.empty()) std::string().swap(output_);
+}
+
+}  // namespace rutile::transport

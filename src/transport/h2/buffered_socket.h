@@ -1,0 +1,72 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <span>
+#include <string>
+#include <string_view>
+
+#include "base/status.h"
+
+namespace rutile::transport {
+
+// Owns a non-blocking stream socket and the bytes that are waiting to be written to it.
+//
+// The event loop is edge-triggered: it reports each change of readiness only once. This class
+// remembers what was reported, and so knows when another read or write can make progress. It knows
+// nothing about HTTP/2 or TLS. All errors are kUnavailable.
+//
+// Not thread-safe: owned by H2Connection and used on its event loop.
+class BufferedSocket {
+ public:
+  struct Received {
+    std::string_view bytes = {};  // Empty if nothing was available.
+    // Whether the caller must read again. If false, an event announces whatever arrives next.
+    bool has_more = false;
+  };
+
+  BufferedSocket() = default;
+  ~BufferedSocket() { Close(); }
+  BufferedSocket(const BufferedSocket&) = delete;
+  BufferedSocket& operator=(const BufferedSocket&) = delete;
+
+  // Takes ownership of `fd`. If `is_connected` is false, a connect(2) is in progress on it.
+  void Open(int fd, bool is_connected);
+  // Closes the descriptor, if there is one.
+  void Close();
+  // Passes ownership of the descriptor to the caller.
+  int Release();
+
+  int fd() const { return fd_; }
+  bool is_connected() const { return connected_; }
+  bool is_writable() const { return writable_; }
+
+  // Updates is_connected() from epoll events. Returns an error if the connect(2) has failed.
+  Status CheckConnect(std::uint32_t events);
+  // Records epoll events of a connected socket. Returns whether the caller must read.
+  bool OnEvents(std::uint32_t events);
+  // Reads once into `buffer`. The end of the stream is an error.
+  Result<Received> Read(std::span<char> buffer);
+
+  // The write buffer. Callers may only append to it.
+  std::string* output() { return &output_; }
+  // The part of the write buffer that the kernel has not accepted yet.
+  std::string_view unsent() const { return std::string_view(output_).substr(sent_); }
+  // Writes once, as much of unsent() as the kernel accepts. If it accepts nothing, is_writable() is
+  // false until the next EPOLLOUT.
+  Status Write();
+  // Frees the memory of the write buffer if it is empty.
+  void ShrinkOutput();
+
+ private:
+  int fd_ = -1;
+  bool connected_ = false;
+  bool writable_ = false;
+  // The peer sends nothing beyond what the kernel has buffered, and no further event will come.
+  bool hung_up_ = false;
+  std::string output_;
+  // How much of output_ has been written. Invariant: sent_ < output_.size(), or both are 0.
+  std::size_t sent_ = 0;
+};
+
+}  // namespace rutile::transport
