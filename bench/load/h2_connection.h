@@ -30,7 +30,18 @@ struct H2Call {
   H2StreamEvents* events = nullptr;  // Of a stream.
 };
 
-// One TCP connection that speaks HTTP/2 without TLS (prior knowledge). See H2Client.
+// One TCP connection of the load generator. It speaks HTTP/2 without TLS (prior knowledge).
+//
+// It deliberately does not use src/transport, for two reasons:
+//
+// * The generator shares its cores with the server under test, so its cost lowers the result. This
+//   class reuses calls and their buffers and does not copy headers. `rutile bench --workload get`
+//   takes 2.4 us of CPU per request with it, 3.6 us on a bare transport::H2Connection and 4.6 us
+//   on a transport::Channel (medians of 25 runs on two shared cores).
+// * With --rate, latency counts from the time at which a request was due. The transport's event
+//   loop rounds timers up to whole milliseconds, which would be reported as the server's latency.
+//
+// Not thread-safe: used on the thread that calls H2Client::Poll.
 class H2Connection {
  public:
   H2Connection(const std::string& address, H2Client& client);
