@@ -34,7 +34,7 @@ grpc::StatusCode ToGrpcCode(Code code) {
   return grpc::StatusCode::UNKNOWN;
 }
 
-Code transport::FromGrpcCode(grpc::StatusCode code) {
+Code FromGrpcCode(grpc::StatusCode code) {
   switch (code) {
     case grpc::StatusCode::OK: return Code::kOk;
     case grpc::StatusCode::INVALID_ARGUMENT: return Code::kInvalidArgument;
@@ -91,8 +91,7 @@ grpc::Status ToGrpc(const Status& status) {
 
 Status FromGrpc(const grpc::Status& status, std::string_view context) {
   if (status.ok()) return Status();
-  return Status(transport::FromGrpcCode(status.error_code()), status.error_message())
-      .WithContext(context);
+  return Status(FromGrpcCode(status.error_code()), status.error_message()).WithContext(context);
 }
 
 void InitializeGrpc() {
