@@ -4,6 +4,9 @@ rutile_library(store
     admin/membership.cc
     admin/merge.cc
     admin/split.cc
+    apply/admin_applier.cc
+    apply/applied_position.cc
+    apply/apply_backlog.cc
     apply/apply_group.cc
     apply/apply_queue.cc
     apply/command.cc
@@ -64,6 +67,8 @@ rutile_test(store
     admin/membership_test.cc
     admin/merge_test.cc
     admin/split_test.cc
+    apply/admin_applier_test.cc
+    apply/apply_backlog_test.cc
     apply/apply_queue_test.cc
     codec_test.cc
     disk/disk_guard_test.cc

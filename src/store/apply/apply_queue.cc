@@ -6,29 +6,11 @@
 
 #include "base/check.h"
 #include "base/diagnostics/buggify.h"
-#include "codec/integers.h"
 #include "codec/keys.h"
 #include "engine/delete_range.h"
-#include "store/admin/membership.h"
 #include "store/admin/split.h"
-#include "store/region/tombstone.h"
 
 namespace rutile::store {
-
-std::string EncodeApplied(LogId id) {
-  std::string out;
-  codec::PutVarint(&out, id.term.value());
-  codec::PutVarint(&out, id.index.value());
-  return out;
-}
-
-Result<LogId> DecodeApplied(std::string_view bytes) {
-  codec::Reader reader(bytes);
-  const Term term(reader.Varint());
-  const Index index(reader.Varint());
-  if (!reader.Done()) return Status(Code::kCorruption, "applied position: wrong length");
-  return LogId{term, index};
-}
 
 namespace {
 
@@ -125,7 +107,7 @@ class ApplyQueue::Batch final : public ApplyBatch {
   bool has_marks() const { return has_marks_; }
   // Instead of Flush(), between two entries: the caller writes them.
   engine::WriteBatch Release() {
-    changes_.Put(engine::Family::kMeta, codec::AppliedKey(queue_.region_.id),
+    changes_.Put(engine::Family::kMeta, codec::AppliedKey(queue_.region().id),
                  EncodeApplied(reached_));
     queue_.CountRecords(changes_);
     return std::move(changes_);
@@ -172,8 +154,8 @@ ApplyQueue::ApplyQueue(const Options& options, Region as_applied, engine::KvEngi
       callbacks_(std::move(callbacks)),
       machine_(std::move(machine)),
       applied_(applied),
-      region_(std::move(as_applied)) {
-  if (options_.watcher != nullptr) options_.watcher->Learn(region_);
+      admin_(std::move(as_applied)) {
+  if (options_.watcher != nullptr) options_.watcher->Learn(region());
 }
 
 void ApplyQueue::PushEntries(LogSlice slice, std::vector<Proposal> proposals) {
@@ -184,7 +166,7 @@ void ApplyQueue::PushEntries(LogSlice slice, std::vector<Proposal> proposals) {
   // One by one, so that the queue can wait before any of them.
   auto proposal = proposals.begin();
   for (Entry& entry : slice.entries) {
-    Work work{.slice = {.prev = std::exchange(slice.prev, entry.id)}, .merges = merges(entry)};
+    ApplyWork work{.slice = {.prev = std::exchange(slice.prev, entry.id)}, .merges = merges(entry)};
     if (proposal != proposals.end() && proposal->id == entry.id) {
       work.proposals.push_back(std::move(*proposal++));
     }
@@ -197,25 +179,17 @@ void ApplyQueue::PushInstall(LogId id) { Push({.install = id}); }
 
 void ApplyQueue::PushStop(Stopped stopped) { Push({.stopped = std::move(stopped)}); }
 
-void ApplyQueue::PushLook(Index at, Look look) { Push({.look = std::move(look), .look_at = at}); }
+void ApplyQueue::PushLook(Index at, Look look) {
+  Push({.view = {.done = std::move(look), .at = at}});
+}
 
-void ApplyQueue::Push(Work work) {
+void ApplyQueue::Push(ApplyWork work) {
   work.since = Now();
-  {
-    MutexLock lock(mutex_);
-    waiting_.push_back(std::move(work));
-    if (std::exchange(scheduled_, true)) return;
-  }
-  Schedule();
+  if (backlog_.Push(std::move(work))) Schedule();
 }
 
 void ApplyQueue::MayInstall() {
-  {
-    MutexLock lock(mutex_);
-    ++installs_allowed_;
-    if (std::exchange(scheduled_, true)) return;
-  }
-  Schedule();
+  if (backlog_.AllowInstall()) Schedule();
 }
 
 void ApplyQueue::Schedule() {
@@ -224,39 +198,23 @@ void ApplyQueue::Schedule() {
   executor_.Post(std::move(turn));
 }
 
-std::vector<ApplyQueue::Work> ApplyQueue::Take() {
-  MutexLock lock(mutex_);
-  scheduled_ = false;
-  auto end =
-      std::ranges::find_if(waiting_, [](const Work& work) { return work.install || work.merges; });
-  if (end == waiting_.end()) return std::exchange(waiting_, {});
-  if (end == waiting_.begin() && (end->merges || installs_allowed_ > 0)) {
-    if (end->install) --installs_allowed_;
-    ++end;
-  }
-  std::vector<Work> works(std::make_move_iterator(waiting_.begin()), std::make_move_iterator(end));
-  waiting_.erase(waiting_.begin(), end);
-  return works;
+void ApplyQueue::ScheduleIfDue() {
+  const bool is_due = installing_ == nullptr
+                          ? backlog_.RequestTurnIfReady()
+                          : ingest_ != Ingest::kRunning && backlog_.RequestTurn();
+  if (is_due) Schedule();
 }
 
-bool ApplyQueue::HasMore() {
-  MutexLock lock(mutex_);
-  const bool is_due = installing_ != nullptr ? !takes_tables_
-                                             : !waiting_.empty() && (!waiting_.front().install ||
-                                                                     installs_allowed_ > 0);
-  return is_due && !std::exchange(scheduled_, true);
-}
-
-Result<std::optional<Growth>> ApplyQueue::GrowthBy(const Work& work) const {
+Result<std::optional<Growth>> ApplyQueue::GrowthBy(const ApplyWork& work) const {
   std::optional<Growth> growth;
   if (work.install) {
-    const SnapshotFile file(files_, region_.id, *work.install);
-    RUTILE_ASSIGN_OR_RETURN(Region brought, ReadDescriptor(file, region_.id));
+    const SnapshotFile file(files_, region().id, *work.install);
+    RUTILE_ASSIGN_OR_RETURN(Region brought, ReadDescriptor(file, region().id));
     if (brought.merges > 0) growth = {.target = std::move(brought)};
   } else if (work.merges && !machine_->ObstacleToMerge()) {
     RUTILE_ASSIGN_OR_RETURN(MergeCommand command,
                             DecodeMerge(work.slice.entries.front().payload.view()));
-    std::optional<Region> after = RegionAfter(region_, command);
+    std::optional<Region> after = RegionAfter(region(), command);
     if (after && command.kind == MergeCommand::Kind::kAbsorb) {
       growth = {.target = *std::move(after), .source = std::move(command.other)};
     }
@@ -264,12 +222,12 @@ Result<std::optional<Growth>> ApplyQueue::GrowthBy(const Work& work) const {
   return growth;
 }
 
-bool ApplyQueue::AwaitsRoom(std::vector<Work>& works) {
+bool ApplyQueue::AwaitsRoom(std::vector<ApplyWork>& works) {
   if (failed_ || !callbacks_.make_room) return false;
   Result<std::optional<Growth>> growth = GrowthBy(works.front());
   if (!growth.ok()) {
     Fail(NoteDamage(growth.status()), std::move(works), {});
-    if (HasMore()) Schedule();
+    ScheduleIfDue();
     return true;
   }
   if (!growth.value()) return false;
@@ -291,22 +249,21 @@ void ApplyQueue::OnRoom(Room room) {
 }
 
 void ApplyQueue::Run() {
-  std::vector<Work> works;
+  std::vector<ApplyWork> works;
   if (installing_ == nullptr && held_.empty()) {
-    works = Take();
+    works = backlog_.Take();
     if (works.empty() || AwaitsRoom(works)) return;
   } else {
-    MutexLock lock(mutex_);
-    scheduled_ = false;
-    if (takes_tables_ || !held_.empty()) return;
+    backlog_.BeginTurn();
+    if (ingest_ == Ingest::kRunning || !held_.empty()) return;
   }
   Carry(std::move(works));
 }
 
-void ApplyQueue::Carry(std::vector<Work> works) {
+void ApplyQueue::Carry(std::vector<ApplyWork> works) {
   if (failed_) {
     LeaveOut(std::move(works), {});
-    if (HasMore()) Schedule();
+    ScheduleIfDue();
     return;
   }
   const Instant begin = Now();
@@ -318,10 +275,10 @@ void ApplyQueue::Carry(std::vector<Work> works) {
     options_.metrics->apply_time.Observe(Now() - begin);
   }
   if (!status.ok()) Fail(std::move(status), std::move(works), std::move(answers));
-  if (HasMore()) Schedule();
+  ScheduleIfDue();
 }
 
-void ApplyQueue::Fail(Status status, std::vector<Work> works, std::vector<Answer> answers) {
+void ApplyQueue::Fail(Status status, std::vector<ApplyWork> works, std::vector<Answer> answers) {
   failed_ = true;
   installing_ = nullptr;
   status = std::move(status).WithContext("region " + ToString(options_.region) + ": apply after " +
@@ -339,34 +296,35 @@ void ApplyQueue::Fail(Status status, std::vector<Work> works, std::vector<Answer
 // An install that failed may have written the snapshot's descriptor and some of its data. The
 // stored descriptor tells which keys have to be deleted with the replica.
 void ApplyQueue::ReloadRegion() {
-  const auto stored = engine_.Get(engine::Family::kMeta, codec::RegionKey(region_.id));
+  const auto stored = engine_.Get(engine::Family::kMeta, codec::RegionKey(region().id));
   if (!stored.ok() || !stored.value()) return;
-  Result<Region> region = DecodeRegion(*stored.value());
-  if (region.ok()) region_ = std::move(region).value();
+  Result<Region> decoded = DecodeRegion(*stored.value());
+  if (decoded.ok()) admin_.Restore(std::move(decoded).value());
 }
 
 void ApplyQueue::TellRegion() {
-  if (!std::exchange(region_changed_, false)) return;
-  callbacks_.on_region(region_, std::exchange(parts_, {}));
-}
-
-void ApplyQueue::LeaveOut(std::vector<Work> works, std::vector<Answer> answers) {
-  TellRegion();
-  const Undetermined error{"its replica on this store cannot apply it"};
-  for (Answer& answer : answers) answer.done(RegionError(error));
-  for (Work& work : works) {
-    for (Proposal& proposal : work.proposals) {
-      if (proposal.done) proposal.done(RegionError(error));
-    }
-    if (work.stopped) work.stopped(region_);
+  if (std::optional<std::vector<Region>> children = admin_.TakeChange()) {
+    callbacks_.on_region(region(), *std::move(children));
   }
 }
 
-Status ApplyQueue::Apply(std::vector<Work>& works, std::vector<Answer>& answers) {
+void ApplyQueue::LeaveOut(std::vector<ApplyWork> works, std::vector<Answer> answers) {
+  TellRegion();
+  const Undetermined error{"its replica on this store cannot apply it"};
+  for (Answer& answer : answers) answer.done(RegionError(error));
+  for (ApplyWork& work : works) {
+    for (Proposal& proposal : work.proposals) {
+      if (proposal.done) proposal.done(RegionError(error));
+    }
+    if (work.stopped) work.stopped(region());
+  }
+}
+
+Status ApplyQueue::Apply(std::vector<ApplyWork>& works, std::vector<Answer>& answers) {
   Batch batch(*this);
-  Work* last = nullptr;
+  ApplyWork* last = nullptr;
   met_damage_ = false;
-  for (Work& work : works) {
+  for (ApplyWork& work : works) {
     if (work.stopped) {
       last = &work;
       break;
@@ -375,15 +333,14 @@ Status ApplyQueue::Apply(std::vector<Work>& works, std::vector<Answer>& answers)
       marks_.BeginChange();
       return NoteDamage(BeginInstall(*work.install));
     }
-    if (work.look) {
-      look_ = std::move(work.look);
-      look_at_ = work.look_at;
+    if (work.view.done) {
+      view_ = std::move(work.view);
       RUTILE_RETURN_IF_ERROR(LookNow(batch));
     } else {
       RUTILE_RETURN_IF_ERROR(ApplyEntries(work, batch, answers));
     }
   }
-  const bool is_plain = last == nullptr && !region_changed_ && !batch.has_marks();
+  const bool is_plain = last == nullptr && !admin_.has_unreported_change() && !batch.has_marks();
   if (options_.group != nullptr && is_plain && batch.reached() != applied_) {
     Share(batch, std::move(answers));
     return {};
@@ -394,7 +351,7 @@ Status ApplyQueue::Apply(std::vector<Work>& works, std::vector<Answer>& answers)
   for (Answer& answer : answers) answer.done(std::move(answer.outcome));
   if (last != nullptr) {
     failed_ = true;
-    last->stopped(region_);
+    last->stopped(region());
   }
   return {};
 }
@@ -411,11 +368,11 @@ void ApplyQueue::Share(Batch& batch, std::vector<Answer> answers) {
 }
 
 Status ApplyQueue::LookNow(Batch& batch) {
-  if (!look_ || batch.reached().index != look_at_) return {};
+  if (!view_.done || batch.reached().index != view_.at) return {};
   RUTILE_RETURN_IF_ERROR(batch.Flush());
-  std::exchange(look_, {})({.snapshot = engine_.GetSnapshot(),
-                            .ranges = machine_->Ranges(region_),
-                            .installed = installed()});
+  std::exchange(view_.done, {})({.snapshot = engine_.GetSnapshot(),
+                                 .ranges = machine_->Ranges(region()),
+                                 .installed = installed()});
   return {};
 }
 
@@ -434,21 +391,12 @@ void ApplyQueue::CountRecords(const engine::WriteBatch& changes) {
 
 void ApplyQueue::EndMarksChange() {
   marks_.EndChange();
-  if (options_.watcher != nullptr) options_.watcher->Learn(region_);
-}
-
-// In the same batch as the position, so that the descriptor is that of the position always: it goes
-// into snapshots, and into the core at the next start.
-Status ApplyQueue::ApplyConfiguration(const Entry& entry, Batch& batch) {
-  RUTILE_ASSIGN_OR_RETURN(region_, RegionAfter(region_, entry.payload.view()));
-  batch.changes().Put(engine::Family::kMeta, codec::RegionKey(region_.id), EncodeRegion(region_));
-  region_changed_ = true;
-  return {};
+  if (options_.watcher != nullptr) options_.watcher->Learn(region());
 }
 
 Result<WriteOutcome> ApplyQueue::ApplyCommand(const Entry& entry, Batch& batch) {
   Result<WriteOutcome> outcome = machine_->Apply(entry.id, entry.payload.view(), batch);
-  const bool is_alone = region_.id >= kFirstUserRegion && region_.peers.size() == 1;
+  const bool is_alone = region().id >= kFirstUserRegion && region().peers.size() == 1;
   if (outcome.ok() || !met_damage_ || !is_alone || !callbacks_.on_damage) return outcome;
   met_damage_ = false;
   callbacks_.on_damage(outcome.status(), /*is_stuck=*/false);
@@ -458,69 +406,22 @@ Result<WriteOutcome> ApplyQueue::ApplyCommand(const Entry& entry, Batch& batch) 
   return WriteOutcome(RegionError(Undetermined{outcome.status().ToString()}));
 }
 
-// All that makes regions of the parts reaches the engine in one write, with the position: after a
-// crash the region is whole, or all of them are.
-Result<WriteOutcome> ApplyQueue::ApplySplit(const Entry& entry, Batch& batch) {
-  RUTILE_ASSIGN_OR_RETURN(const SplitCommand split, DecodeSplit(entry.payload.view()));
-  if (split.epoch != region_.epoch) return WriteOutcome(RegionError(EpochNotMatch{{region_}}));
-  std::vector<Region> parts = PartsOf(region_, split);
-  if (region_.HasRemoved(options_.self)) {
-    // It was removed before, and all that it has goes with it.
-    parts.back().start_key = region_.start_key;
-    parts.erase(parts.begin(), std::prev(parts.end()));
-  }
-  RUTILE_ASSIGN_OR_RETURN(std::optional<RegionError> refusal, machine_->Split(parts, batch));
-  if (refusal) return WriteOutcome(*std::move(refusal));
-  for (const Region& part : parts) {
-    batch.changes().Put(engine::Family::kMeta, codec::RegionKey(part.id), EncodeRegion(part));
-    if (part.id == region_.id) continue;
-    batch.changes().Put(engine::Family::kMeta, codec::AppliedKey(part.id),
-                        EncodeApplied(kFirstOfGroup));
-  }
-  batch.NoteMarks();
-  reshaped_ = std::move(parts);
-  return WriteOutcome(CommandResult());
-}
-
-// The wider target and the source's tombstone reach the engine in one write, with the position.
 Result<WriteOutcome> ApplyQueue::ApplyMerge(const Entry& entry, Batch& batch) {
-  using MergeKind = MergeCommand::Kind;
-  RUTILE_ASSIGN_OR_RETURN(const MergeCommand command, DecodeMerge(entry.payload.view()));
-  std::optional<Region> after = RegionAfter(region_, command);
-  RUTILE_SOMETIMES(!after && command.kind == MergeKind::kAbsorb, "store: an Absorb comes too late");
-  if (!after) return WriteOutcome(RegionError(EpochNotMatch{{region_}}));
-  if (command.kind == MergeKind::kFreeze || command.kind == MergeKind::kAbsorb) {
-    if (auto obstacle = machine_->ObstacleToMerge()) return WriteOutcome(*std::move(obstacle));
-  }
-  if (command.kind == MergeKind::kAbsorb) {
-    const Region& source = command.other;
-    const Status status = machine_->Absorb(source, batch);
-    met_damage_ = false;  // The source is out of the store by now: only a restart brings it back.
-    RUTILE_RETURN_IF_ERROR(status);
-    batch.changes().Put(engine::Family::kMeta, codec::TombstoneKey(source.id),
-                        EncodeTombstone({.peer = source.LastPeer(), .last = AsAbsorbed(source)}));
-    batch.changes().Delete(engine::Family::kMeta, codec::RegionKey(source.id));
-    batch.changes().Delete(engine::Family::kMeta, codec::AppliedKey(source.id));
-    batch.NoteMarks();
-    absorbed_ = source;
-  }
-  batch.changes().Put(engine::Family::kMeta, codec::RegionKey(region_.id), EncodeRegion(*after));
-  reshaped_ = {*std::move(after)};
-  return WriteOutcome(CommandResult());
+  Result<WriteOutcome> outcome = admin_.ApplyMerge(entry.payload.view(), *machine_, batch);
+  // The source has left the store by now, and only a restart brings it back. So damage that is
+  // found while absorbing it must stop the node, not just this replica.
+  if (admin_.is_absorbing()) met_damage_ = false;
+  return outcome;
 }
 
-Status ApplyQueue::EndReshaping(Batch& batch) {
-  std::vector<Region> parts = std::exchange(reshaped_, {});
-  region_ = std::move(parts.back());
-  parts.pop_back();
+Status ApplyQueue::CommitStaged(Batch& batch) {
+  admin_.AdoptStaged();
   RUTILE_RETURN_IF_ERROR(batch.Flush());
-  if (absorbed_) callbacks_.on_absorbed(*std::exchange(absorbed_, Rare<Region>()));
-  region_changed_ = true;
-  std::ranges::move(parts, std::back_inserter(parts_));
+  if (const Rare<Region> source = admin_.OnStagedWritten()) callbacks_.on_absorbed(*source);
   return NoteDamage(machine_->Load(engine_));
 }
 
-Status ApplyQueue::ApplyEntries(Work& work, Batch& batch, std::vector<Answer>& answers) {
+Status ApplyQueue::ApplyEntries(ApplyWork& work, Batch& batch, std::vector<Answer>& answers) {
   // Applied twice or left out, an entry would make this replica differ from the others for good.
   RUTILE_CHECK(work.slice.prev == batch.reached(), "a slice that does not continue the last one");
   auto proposal = work.proposals.begin();
@@ -528,18 +429,19 @@ Status ApplyQueue::ApplyEntries(Work& work, Batch& batch, std::vector<Answer>& a
     WriteOutcome outcome;
     if (work.merges) {
       RUTILE_ASSIGN_OR_RETURN(outcome, ApplyMerge(entry, batch));
-    } else if (region_.frozen && entry.type == EntryType::kNormal) {
+    } else if (region().frozen && entry.type == EntryType::kNormal) {
       RUTILE_SOMETIMES(true, "store: a write comes behind a Freeze");
-      outcome = RegionError(Merging{region_.id});
-    } else if (IsSplitOf(region_, entry)) {
-      RUTILE_ASSIGN_OR_RETURN(outcome, ApplySplit(entry, batch));
+      outcome = RegionError(Merging{region().id});
+    } else if (IsSplitOf(region(), entry)) {
+      RUTILE_ASSIGN_OR_RETURN(
+          outcome, admin_.ApplySplit(entry.payload.view(), options_.self, *machine_, batch));
     } else if (entry.type == EntryType::kNormal) {
       RUTILE_ASSIGN_OR_RETURN(outcome, ApplyCommand(entry, batch));
     } else if (entry.type == EntryType::kConfig) {
-      RUTILE_RETURN_IF_ERROR(ApplyConfiguration(entry, batch));
+      RUTILE_RETURN_IF_ERROR(admin_.ApplyConfiguration(entry.payload.view(), batch));
     }
     batch.Advance(entry.id);
-    if (!reshaped_.empty()) RUTILE_RETURN_IF_ERROR(EndReshaping(batch));
+    if (admin_.has_staged()) RUTILE_RETURN_IF_ERROR(CommitStaged(batch));
     RUTILE_RETURN_IF_ERROR(LookNow(batch));
     if (proposal != work.proposals.end() && proposal->id == entry.id) {
       const bool is_due = batch.AddResult(ResultBytes(outcome));
@@ -565,14 +467,14 @@ Status ApplyQueue::ApplyEntries(Work& work, Batch& batch, std::vector<Answer>& a
 
 Status ApplyQueue::BeginInstall(LogId id) {
   // A replica that was waiting has no data, and does not know yet which keys are its own. After a
-  // crash in the midst of this, `region_` is the snapshot's, and the engine's may be a larger one.
+  // crash in the midst of this, region() is the snapshot's, and the engine's may be a larger one.
   std::vector<DataRange> held;
-  if (!region_.IsWaiting()) held = machine_->Ranges(region_);
+  if (!region().IsWaiting()) held = machine_->Ranges(region());
   RUTILE_ASSIGN_OR_RETURN(const std::optional<std::string> stored,
-                          engine_.Get(engine::Family::kMeta, codec::RegionKey(region_.id)));
+                          engine_.Get(engine::Family::kMeta, codec::RegionKey(region().id)));
   if (stored) {
-    RUTILE_ASSIGN_OR_RETURN(const Region region, DecodeRegion(*stored));
-    std::ranges::move(machine_->Ranges(region), std::back_inserter(held));
+    RUTILE_ASSIGN_OR_RETURN(const Region decoded, DecodeRegion(*stored));
+    std::ranges::move(machine_->Ranges(decoded), std::back_inserter(held));
   }
   RUTILE_ASSIGN_OR_RETURN(installing_,
                           SnapshotInstall::Begin(engine_, files_, options_.region, id, held));
@@ -580,18 +482,17 @@ Status ApplyQueue::BeginInstall(LogId id) {
 }
 
 Status ApplyQueue::GoOnInstalling() {
-  if (took_tables_) return EndInstall();
+  if (ingest_ == Ingest::kDone) return EndInstall();
   RUTILE_ASSIGN_OR_RETURN(const bool more, installing_->WriteSome(options_.max_batch_bytes));
   if (more) return {};
   if (!installing_->has_tables()) return EndInstall();
-  takes_tables_ = true;
+  ingest_ = Ingest::kRunning;
   background().Post(WhileOwned([this] {
     Status status = installing_->TakeTables();
     executor_.Post(WhileOwned([this, status = std::move(status)]() mutable {
-      takes_tables_ = false;
-      took_tables_ = true;
+      ingest_ = Ingest::kDone;
       if (!status.ok()) Fail(NoteDamage(std::move(status)), {}, {});
-      if (HasMore()) Schedule();
+      ScheduleIfDue();
     }));
   }));
   return {};
@@ -600,20 +501,20 @@ Status ApplyQueue::GoOnInstalling() {
 Status ApplyQueue::EndInstall() {
   RUTILE_RETURN_IF_ERROR(installing_->Finish());
   const std::unique_ptr<SnapshotInstall> installed = std::move(installing_);
-  took_tables_ = false;
+  ingest_ = Ingest::kNotStarted;
   applied_ = installed->id();
   installed_ = applied_.index.value();
   records_changed_.fetch_add(installed->records_changed(), std::memory_order_relaxed);
   RUTILE_RETURN_IF_ERROR(machine_->Load(engine_));
   // The descriptor came with the data.
   RUTILE_ASSIGN_OR_RETURN(const std::optional<std::string> descriptor,
-                          engine_.Get(engine::Family::kMeta, codec::RegionKey(region_.id)));
+                          engine_.Get(engine::Family::kMeta, codec::RegionKey(region().id)));
   if (!descriptor) {
     return Status(Code::kCorruption,
                   "the snapshot at " + ToString(applied_) + " has no descriptor");
   }
-  RUTILE_ASSIGN_OR_RETURN(region_, DecodeRegion(*descriptor));
-  region_changed_ = true;
+  RUTILE_ASSIGN_OR_RETURN(Region received, DecodeRegion(*descriptor));
+  admin_.OnSnapshotInstalled(std::move(received));
   RemoveWhenDurable(installed->file());
   EndMarksChange();
   TellRegion();

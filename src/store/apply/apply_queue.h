@@ -7,10 +7,8 @@
 #include <string>
 #include <vector>
 
-#include "base/diagnostics/request_trace.h"
 #include "base/ids.h"
 #include "base/log_slice.h"
-#include "base/mutex.h"
 #include "base/status.h"
 #include "base/task.h"
 #include "base/time.h"
@@ -18,32 +16,27 @@
 #include "env/env.h"
 #include "raft/types.h"
 #include "store/admin/merge.h"
+#include "store/apply/admin_applier.h"
+#include "store/apply/applied_position.h"
+#include "store/apply/apply_backlog.h"
 #include "store/apply/apply_group.h"
 #include "store/apply/marks_cache.h"
 #include "store/apply/state_machine.h"
 #include "store/data_watcher.h"
 #include "store/log/log_metrics.h"
 #include "store/region/region.h"
-#include "store/replica/admission.h"
 #include "store/snapshot/snapshot_install.h"
 
 namespace rutile::store {
 
-// Somebody waiting for the entry `id` to be applied.
-struct Proposal {
-  LogId id = {};
-  WriteDone done = {};
-  Admitted admitted = {};
-  Instant since = {};
-  Task on_office_lost = {};  // See Store::Write().
-  std::shared_ptr<RequestTrace> trace = {};
-};
-
-// Applies committed entries of one region to the engine, in order, on the region's apply executor.
-// Everything that has gathered since the last turn goes into one atomic engine batch together with
-// the applied position, so a busy region pays one engine write for many entries.
+// Applies the committed entries of one region to the engine, in order.
 //
-// Push* are called on the region's executor.
+// Everything that has accumulated in the ApplyBacklog since the last turn goes into one atomic
+// engine batch together with the applied position, so a busy region pays one engine write for many
+// entries. The region's StateMachine applies commands, and an AdminApplier the entries that change
+// the descriptor. A snapshot is installed over several turns, so that other regions get theirs.
+//
+// The Push methods are called on the region's executor. Turns run on the apply executor.
 class ApplyQueue {
  public:
   struct Options {
@@ -100,12 +93,7 @@ class ApplyQueue {
   using Stopped = UniqueFunction<void(const Region& region)>;
   void PushStop(Stopped stopped);
 
-  // What the engine holds when some entry is applied and no later one, and where in it.
-  struct View {
-    std::unique_ptr<const engine::Snapshot> snapshot = {};
-    std::vector<DataRange> ranges = {};
-    Index installed = {};  // See installed().
-  };
+  using View = AppliedView;
   using Look = UniqueFunction<void(View view)>;
   // Runs `look` on the apply executor when all is applied up to `at`, and nothing behind it. Never,
   // if that is over, a snapshot leads past it, or somebody else asks before.
@@ -122,22 +110,15 @@ class ApplyQueue {
   std::uint64_t records_changed() const { return records_changed_.load(std::memory_order_relaxed); }
 
  private:
-  struct Work {
-    LogSlice slice = {};
-    std::vector<Proposal> proposals = {};
-    std::optional<LogId> install = {};
-    bool merges = false;  // It is one entry, a step of a merge.
-    Stopped stopped = {};
-    Look look = {};
-    Index look_at = {};
-    Instant since = {};
-  };
   struct Answer {
     WriteDone done = {};
     WriteOutcome outcome = {};
   };
   class Batch;
+  // The ingestion of a snapshot's SSTs, which runs on the background executor.
+  enum class Ingest : std::uint8_t { kNotStarted, kRunning, kDone };
 
+  const Region& region() const { return admin_.region(); }
   Instant Now() const { return options_.metrics == nullptr ? Instant() : options_.clock->Now(); }
   Executor& background() {
     return options_.background == nullptr ? executor_ : *options_.background;
@@ -150,36 +131,32 @@ class ApplyQueue {
       if (!owner || alive != nullptr) task();
     };
   }
-  void Push(Work work);
+  void Push(ApplyWork work);
   void Schedule();
-  // What may be done now, in order. An install comes alone, and so does a step of a merge.
-  std::vector<Work> Take();
-  // Whether another turn is due that nobody has asked for. Then the caller has.
-  bool HasMore();
+  // Schedules another turn if there is work for it and none is scheduled yet.
+  void ScheduleIfDue();
   void Run();
-  Status Apply(std::vector<Work>& works, std::vector<Answer>& answers);
+  Status Apply(std::vector<ApplyWork>& works, std::vector<Answer>& answers);
   void Share(Batch& batch, std::vector<Answer> answers);
   void TellRegion();
   // After a failure: what is asked for now, and what was not told yet.
-  void LeaveOut(std::vector<Work> works, std::vector<Answer> answers);
-  Status ApplyConfiguration(const Entry& entry, Batch& batch);
+  void LeaveOut(std::vector<ApplyWork> works, std::vector<Answer> answers);
   Result<WriteOutcome> ApplyCommand(const Entry& entry, Batch& batch);
-  Result<WriteOutcome> ApplySplit(const Entry& entry, Batch& batch);
   Result<WriteOutcome> ApplyMerge(const Entry& entry, Batch& batch);
-  // Of a split or a step of a merge, once the entry is complete.
-  Status EndReshaping(Batch& batch);
+  // Writes a split or a merge step to the engine, and reloads the state machine.
+  Status CommitStaged(Batch& batch);
   // Whether the store has to make room before the first of `works`. Then they wait here for that.
-  bool AwaitsRoom(std::vector<Work>& works);
-  Result<std::optional<Growth>> GrowthBy(const Work& work) const;
-  void Carry(std::vector<Work> works);
-  Status ApplyEntries(Work& work, Batch& batch, std::vector<Answer>& answers);
+  bool AwaitsRoom(std::vector<ApplyWork>& works);
+  Result<std::optional<Growth>> GrowthBy(const ApplyWork& work) const;
+  void Carry(std::vector<ApplyWork> works);
+  Status ApplyEntries(ApplyWork& work, Batch& batch, std::vector<Answer>& answers);
   // Takes one turn for each batch, so that the other regions of the executor do not wait for all of
   // it. Nothing else of this region is applied meanwhile.
   Status BeginInstall(LogId id);
   Status GoOnInstalling();
   Status EndInstall();
   void RemoveWhenDurable(const SnapshotFile& file);
-  void Fail(Status status, std::vector<Work> works, std::vector<Answer> answers);
+  void Fail(Status status, std::vector<ApplyWork> works, std::vector<Answer> answers);
   void ReloadRegion();
   Status LookNow(Batch& batch);
   // Returns `status`, which tells of reading what is stored.
@@ -197,34 +174,23 @@ class ApplyQueue {
 
   // Only on the apply executor.
   const std::unique_ptr<StateMachine> machine_;
-  LogId applied_;
-  Region region_;
-  Look look_;      // That waits,
-  Index look_at_;  // and for what.
+  LogId applied_;  // The position that the engine holds.
+  AdminApplier admin_;
+  ViewRequest view_;             // It waits until its index is applied.
+  std::vector<ApplyWork> held_;  // It waits for OnRoom(), and blocks the backlog.
+  // While it is set, nothing else is applied. It belongs to the background executor while
+  // `ingest_` is kRunning.
   std::unique_ptr<SnapshotInstall> installing_;
-  bool takes_tables_ = false;     // On the background executor; then installing_ is left alone.
-  bool took_tables_ = false;      // Of installing_.
-  bool region_changed_ = false;   // And nobody told yet.
-  std::vector<Region> reshaped_;  // What the entry that is being applied makes of it.
-  Rare<Region> absorbed_;         // Likewise, the source.
-  std::vector<Work> held_;        // Until OnRoom().
-  std::vector<Region> parts_;     // That were split off, and nobody told yet.
-  bool met_damage_ = false;       // Since that was last reset.
-  bool failed_ = false;           // Or stopped: nothing is applied any more.
+  Ingest ingest_ = Ingest::kNotStarted;
+  bool met_damage_ = false;  // If set, a failure is blamed on this replica's data, not on the node.
+  bool failed_ = false;      // Nothing is applied any more, after a failure or a stop.
 
+  // Any thread.
   MarksCache marks_;
   std::atomic<std::uint64_t> records_changed_ = 0;
   std::atomic<std::uint64_t> installed_ = 0;
   std::atomic<bool> is_stuck_ = false;
-
-  Mutex mutex_;
-  std::vector<Work> waiting_ GUARDED_BY(mutex_);
-  bool scheduled_ GUARDED_BY(mutex_) = false;
-  std::uint64_t installs_allowed_ GUARDED_BY(mutex_) = 0;  // And not begun.
+  ApplyBacklog backlog_;
 };
-
-// The stored form of an applied position.
-std::string EncodeApplied(LogId id);
-Result<LogId> DecodeApplied(std::string_view bytes);
 
 }  // namespace rutile::store

@@ -8,7 +8,7 @@
 #include "base/ids.h"
 #include "raft/log_tail.h"
 #include "raft/ring_queue.h"
-#include "store/apply/apply_queue.h"
+#include "store/apply/apply_backlog.h"
 
 namespace rutile::store {
 

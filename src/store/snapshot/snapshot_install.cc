@@ -7,7 +7,7 @@
 #include "base/diagnostics/probe.h"
 #include "codec/keys.h"
 #include "engine/delete_range.h"
-#include "store/apply/apply_queue.h"
+#include "store/apply/applied_position.h"
 
 namespace rutile::store {
 

@@ -1,0 +1,63 @@
+#pragma once
+
+#include <optional>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "base/ids.h"
+#include "base/rare.h"
+#include "base/status.h"
+#include "store/apply/state_machine.h"
+#include "store/region/region.h"
+
+namespace rutile::store {
+
+// Applies the entries that change a region's descriptor: membership changes, splits and merges.
+//
+// It owns the descriptor as of the last applied entry. Each change goes into the same engine batch
+// as the applied position, so the two always match, in snapshots and after a restart. A split or a
+// merge step is first staged, since the caller must write its batch before the next entry.
+//
+// Not thread-safe: owned by ApplyQueue and used on the apply executor.
+class AdminApplier {
+ public:
+  explicit AdminApplier(Region region) : region_(std::move(region)) {}
+
+  const Region& region() const { return region_; }
+
+  // Each takes an entry's payload. A failed Status is fatal for the replica, whereas a RegionError
+  // only rejects the entry.
+  Status ApplyConfiguration(std::string_view payload, ApplyBatch& batch);
+  Result<WriteOutcome> ApplySplit(std::string_view payload, PeerId self, StateMachine& machine,
+                                  ApplyBatch& batch);
+  Result<WriteOutcome> ApplyMerge(std::string_view payload, StateMachine& machine,
+                                  ApplyBatch& batch);
+
+  // After a split or a merge step that was not rejected, the caller calls AdoptStaged(), writes the
+  // batch, and calls OnStagedWritten(). That returns the source region if a merge was committed.
+  bool has_staged() const { return !staged_.empty(); }
+  void AdoptStaged();
+  Rare<Region> OnStagedWritten();
+  // Returns whether the last ApplyMerge() has begun to take over a source, even if it then failed.
+  bool is_absorbing() const { return absorbed_.has_value(); }
+
+  // Takes the descriptor that came with a snapshot.
+  void OnSnapshotInstalled(Region region);
+  // Takes the descriptor that the engine has after a failure. This is not reported as a change.
+  void Restore(Region region) { region_ = std::move(region); }
+
+  bool has_unreported_change() const { return is_changed_; }
+  // If the descriptor has changed since the last call, returns the regions that were split off.
+  std::optional<std::vector<Region>> TakeChange();
+
+ private:
+  Region region_;
+  // The result of the current entry: any child regions, followed by this region's next descriptor.
+  std::vector<Region> staged_;
+  Rare<Region> absorbed_;         // The source, if the current entry commits a merge.
+  std::vector<Region> children_;  // They are in the engine. It is empty unless `is_changed_`.
+  bool is_changed_ = false;
+};
+
+}  // namespace rutile::store

@@ -1,0 +1,53 @@
+#include "store/apply/apply_backlog.h"
+
+#include <algorithm>
+#include <iterator>
+#include <utility>
+
+namespace rutile::store {
+
+bool ApplyBacklog::Push(ApplyWork&& work) {
+  MutexLock lock(mutex_);
+  waiting_.push_back(std::move(work));
+  return !std::exchange(is_scheduled_, true);
+}
+
+bool ApplyBacklog::AllowInstall() {
+  MutexLock lock(mutex_);
+  ++installs_allowed_;
+  return !std::exchange(is_scheduled_, true);
+}
+
+bool ApplyBacklog::RequestTurn() {
+  MutexLock lock(mutex_);
+  return !std::exchange(is_scheduled_, true);
+}
+
+bool ApplyBacklog::RequestTurnIfReady() {
+  MutexLock lock(mutex_);
+  const bool is_ready = !waiting_.empty() && (!waiting_.front().install || installs_allowed_ > 0);
+  return is_ready && !std::exchange(is_scheduled_, true);
+}
+
+std::vector<ApplyWork> ApplyBacklog::Take() {
+  MutexLock lock(mutex_);
+  is_scheduled_ = false;
+  auto end = std::ranges::find_if(
+      waiting_, [](const ApplyWork& work) { return work.install || work.merges; });
+  if (end == waiting_.end()) return std::exchange(waiting_, {});
+  if (end == waiting_.begin() && (end->merges || installs_allowed_ > 0)) {
+    if (end->install) --installs_allowed_;
+    ++end;
+  }
+  std::vector<ApplyWork> works(std::make_move_iterator(waiting_.begin()),
+                               std::make_move_iterator(end));
+  waiting_.erase(waiting_.begin(), end);
+  return works;
+}
+
+void ApplyBacklog::BeginTurn() {
+  MutexLock lock(mutex_);
+  is_scheduled_ = false;
+}
+
+}  // namespace rutile::store
