@@ -1,9 +1,11 @@
 rutile_library(store
   SOURCES
+    admin/group_members.cc
     admin/member_change.cc
     admin/membership.cc
     admin/merge.cc
     admin/split.cc
+    admin/split_merge_state.cc
     apply/admin_applier.cc
     apply/applied_position.cc
     apply/apply_backlog.cc
@@ -13,15 +15,20 @@ rutile_library(store
     disk/disk_guard.cc
     disk/disk_monitor.cc
     disk/stall_detector.cc
+    liveness/election_priority.cc
+    liveness/hibernation.cc
     liveness/lease_guard.cc
     liveness/lease_promise.cc
+    liveness/lease_tracker.cc
     liveness/store_heartbeat.cc
     load_samples.cc
+    log/log_compactor.cc
     log/log_memory.cc
     log/log_metrics.cc
     peer_message.cc
     read/long_reads.cc
     read/read_admission.cc
+    read/read_queue.cc
     region/peer_addresses.cc
     region/region.cc
     region/region_boundaries.cc
@@ -30,20 +37,18 @@ rutile_library(store
     region/tombstone.cc
     repair/damage_repair.cc
     repair/log_repair.cc
+    repair/rebuild_state.cc
     repair/store_fence.cc
     repair/unsafe_recovery.cc
     replica/admission.cc
+    replica/parked_requests.cc
     replica/proposals.cc
+    replica/published_state.cc
     replica/replica.cc
-    replica/replica_collect.cc
-    replica/replica_lifecycle.cc
-    replica/replica_memory.cc
-    replica/replica_merge.cc
-    replica/replica_pledge.cc
-    replica/replica_reads.cc
-    replica/replica_rebuild.cc
-    replica/replica_sleep.cc
-    replica/replica_split.cc
+    replica/replica_admin.cc
+    replica/replica_inbox.cc
+    replica/replica_tick.cc
+    replica/teardown.cc
     replica/ticker.cc
     snapshot/snapshot_file.cc
     snapshot/snapshot_install.cc
@@ -63,9 +68,11 @@ rutile_library(store
 # With the keys' state machine, since regions need one.
 rutile_test(store
   SOURCES
+    admin/group_members_test.cc
     admin/member_change_test.cc
     admin/membership_test.cc
     admin/merge_test.cc
+    admin/split_merge_state_test.cc
     admin/split_test.cc
     apply/admin_applier_test.cc
     apply/apply_backlog_test.cc
@@ -73,19 +80,29 @@ rutile_test(store
     codec_test.cc
     disk/disk_guard_test.cc
     disk/stall_detector_test.cc
+    liveness/election_priority_test.cc
     liveness/hibernation_store_test.cc
+    liveness/hibernation_test.cc
     liveness/lease_guard_test.cc
+    liveness/lease_tracker_test.cc
     liveness/store_heartbeat_test.cc
     log/late_log_test.cc
+    log/log_compactor_test.cc
     log/log_memory_test.cc
     log/log_pressure_test.cc
     read/long_reads_test.cc
+    read/read_queue_test.cc
     region/region_map_test.cc
     repair/log_repair_test.cc
+    repair/rebuild_state_test.cc
     repair/rebuild_test.cc
     repair/store_fence_test.cc
     replica/admission_test.cc
+    replica/parked_requests_test.cc
     replica/proposals_test.cc
+    replica/published_state_test.cc
+    replica/replica_inbox_test.cc
+    replica/teardown_test.cc
     replica/ticker_test.cc
     snapshot/slow_snapshot_test.cc
     snapshot/snapshot_test.cc

@@ -1,4 +1,4 @@
-// What becomes of the parts of a region that was split: see split.h and replica_split.cc.
+// What becomes of the parts of a region that was split: see split.h and SplitMergeState.
 
 #include <utility>
 

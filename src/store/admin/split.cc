@@ -1,5 +1,7 @@
 #include "store/admin/split.h"
 
+#include <algorithm>
+#include <iterator>
 #include <utility>
 
 #include "base/check.h"
@@ -100,6 +102,11 @@ Result<SplitCommand> PlanSplit(const Region& region, const std::vector<std::stri
   }
   if (keys.empty()) return Status(Code::kFailedPrecondition, "no key to split at");
   return split;
+}
+
+void RegionUpdate::Append(RegionUpdate later) {
+  region = std::move(later.region);
+  std::ranges::move(later.children, std::back_inserter(children));
 }
 
 }  // namespace rutile::store

@@ -10,7 +10,6 @@
 #include "base/ids.h"
 #include "base/status.h"
 #include "base/task.h"
-#include "base/time.h"
 #include "store/region/region.h"
 #include "store/region/region_error.h"
 
@@ -56,21 +55,14 @@ std::uint64_t IdsForSplit(const Region& region, std::size_t keys);
 Result<SplitCommand> PlanSplit(const Region& region, const std::vector<std::string>& keys,
                                std::uint64_t first_id);
 
-// What a replica remembers of splits of its region.
-struct LastSplit {
-  // Nothing may take the replica's place before that is applied: a restart has found logs of parts
-  // that the engine has not, or the replica is to go.
-  Index replay_to = {};
-  // The region as applied, and what was split off; nobody was told yet.
-  std::shared_ptr<const Region> left = {};
-  std::vector<Region> parts = {};
-  Index applied_at = {};
-  bool retires = false;                // As soon as replay_to is reached.
-  LogId at = {};                       // The last that this leader has proposed,
-  Instant since = {};                  // and when.
-  std::uint64_t begun = 0;             // The engine's sequence when parts began last.
-  std::vector<RegionId> newborn = {};  // Those that began last while others led,
-  Instant newborn_until = {};          // and how long they may be without a leader.
+// The changes to a region's descriptor that have been applied since some earlier point.
+struct RegionUpdate {
+  std::shared_ptr<const Region> region = {};  // The newest descriptor, or null if nothing changed.
+  std::vector<Region> children = {};          // The regions that were split off, oldest first.
+
+  bool empty() const { return region == nullptr; }
+  // Adds a later update, which is not empty.
+  void Append(RegionUpdate later);
 };
 
 // How a request for one ended: with the parts, in the order of keys, the one that keeps the

@@ -70,7 +70,7 @@ class LogMemory {
   // write less then, so that what is slow may catch up before anything is refused.
   Duration Pause() const;
 
-  // From when less than an eighth was free until relief ends: see Replica::HeedLogMemory().
+  // From when less than an eighth was free until relief ends: see LogCompactor::UpdateThrottle().
   bool scarce() const { return scarce_.load(std::memory_order_relaxed); }
 
   // --- For metrics.

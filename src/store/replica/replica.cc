@@ -2,8 +2,7 @@
 
 #include <algorithm>
 #include <cstdint>
-#include <iterator>
-#include <limits>
+#include <string_view>
 #include <utility>
 
 #include "base/check.h"
@@ -11,22 +10,16 @@
 #include "base/diagnostics/probe.h"
 #include "store/admin/membership.h"
 #include "store/busy_backoff.h"
-#include "store/disk/disk_monitor.h"
 #include "store/peer_message.h"
+#include "store/read/read_admission.h"
+#include "store/snapshot/snapshot_file.h"
 
 namespace rutile::store {
 namespace {
 
-// Of a completion that is told late on purpose.
+// The simulator delays some completions by this much.
 constexpr Duration kBuggifyDelay = Milliseconds(20);
-// A log that was late is not trusted before it has been in time for so long.
-constexpr Duration kLogCalm = Seconds(10);
-// Of who should not lead, from the worst. Damaged data stay until another peer leads, and a group
-// may go to sleep before a late log is trusted again.
-constexpr std::int32_t kDamagedPriority = std::numeric_limits<std::int32_t>::min() + 1;
-constexpr std::int32_t kLateLogPriority =
-    kDamagedPriority + static_cast<std::int32_t>(DiskCondition::kStalled) + 1;
-// Enough to see what a change of leaders made of a log.
+// A status shows this many terms, which is enough to see what a change of leader did to the log.
 constexpr std::size_t kShownTerms = 8;
 
 std::vector<raft::TermRun> NewestTerms(const raft::LogTail& tail) {
@@ -44,10 +37,10 @@ std::vector<raft::TermRun> NewestTerms(const raft::LogTail& tail) {
 }
 
 raft::HardState HardStateOf(const wal::RegionLog& log) {
-  // Nothing is stored before the first vote; all first members begin in the term of their base.
+  // Nothing is stored before the first vote. The initial members start in the term of their base.
   if (log.state.empty()) return {.term = log.last.term};
   Result<raft::HardState> state = DecodeHardState(log.state);
-  // Recovery verified the record's checksum: a blob that does not decode was written by a bug.
+  // Recovery has verified the checksum, so only a bug can have written a state that is invalid.
   RUTILE_CHECK(state.ok(), state.status().ToString());
   return state.value();
 }
@@ -80,7 +73,7 @@ raft::Options RaftOptions(const ReplicaOptions& options, RegionId region, PeerId
           .max_uncommitted_bytes = options.max_uncommitted_bytes,
           .max_backlog_bytes = options.max_backlog_bytes,
           .apply_before_durable = options.apply_before_durable,
-          // Its followers answer from what they have, and the next heartbeat may be a second away.
+          // Placement's followers serve local reads, and the next heartbeat may be a second away.
           .announce_commit = region == kPlacementRegion,
           .quiet = options.quiet_groups,
           .node_leases = options.quiet_groups,
@@ -98,14 +91,59 @@ raft::Raft::Start RaftStart(const Region& region, const RecoveredReplica& recove
   for (const wal::TermRun& run : recovered.log.runs) tail.runs.push_back({run.start, run.term});
   tail.resident = recovered.resident;
   tail.committed = std::max(start.hard_state.commit, recovered.replay_to);
-  // A snapshot that is still to be installed counts as applied: nothing below it will be handed
-  // out, and what is handed out waits behind the install.
+  // A snapshot that is still to be installed counts as applied. No earlier entry is dispatched to
+  // apply, and later ones queue behind the install.
   tail.applied = recovered.install_pending ? recovered.log.base : recovered.applied;
   start.tail = raft::LogTail::Recover(std::move(tail));
   return start;
 }
 
+// Passes readers' questions to the store's ReadAdmission. Both lists are encoded by WriteList().
+std::string AnswerQuestions(std::string_view questions, bool is_leader, RegionId region,
+                            ReplicaHost& host) {
+  std::vector<std::string> answers;
+  for (const std::string& question : ReadList(questions)) {
+    if (question == kAllGoByLocks) {
+      answers.push_back(question);
+    } else {
+      answers.push_back(is_leader ? host.AdmitRead(region, question) : "");
+    }
+  }
+  return WriteList(answers);
+}
+
+void RecordCommitLatency(const std::vector<Proposal>& committed, const ReplicaParts& parts) {
+  if (committed.empty()) return;
+  const Instant now = parts.clock.Now();
+  for (const Proposal& proposal : committed) {
+    parts.log_metrics.commit_time.Observe(now - proposal.since);
+    if (proposal.trace) proposal.trace->Enter(RequestTrace::Stage::kApply, now);
+  }
+}
+
+void LogNoLongerImpaired(const Replica& replica, Logger& logger) {
+  RUTILE_SOMETIMES(true, "store: a replica has back what its disk had lost");
+  RUTILE_LOG(logger, kInfo, "the replica has back what its disk had lost, and votes again",
+             {"region", ToString(replica.region_id())}, {"peer", ToString(replica.self())},
+             {"term", ToString(replica.raft().term())},
+             {"last", ToString(replica.raft().tail().last())});
+}
+
+// Blocks on the file system.
+void RemoveUnusedSnapshot(RegionId region, LogId snapshot, const ReplicaParts& parts) {
+  const SnapshotFile file(parts.files, region, snapshot);
+  if (!parts.files.Exists(file.path())) return;
+  RUTILE_SOMETIMES(true, "store: a snapshot that came for nothing is removed");
+  // If this fails, the next start removes the file.
+  if (const Status status = file.Remove(); !status.ok()) {
+    RUTILE_LOG(parts.logger, kWarn, "a snapshot that is not needed could not be removed",
+               {"file", file.path()}, {"error", status.ToString()});
+  }
+}
+
 }  // namespace
+
+// --- Construction.
 
 Replica::Replica(const ReplicaOptions& options, const Parts& parts, Host& host, Region region,
                  PeerId self, std::uint64_t seed, const Recovered& recovered,
@@ -113,23 +151,21 @@ Replica::Replica(const ReplicaOptions& options, const Parts& parts, Host& host, 
     : options_(options),
       parts_(parts),
       host_(host),
-      region_id_(region.id),
-      self_(self),
-      // Placement's few small writes must not wait for those of clients.
+      // Placement's few small writes must not wait for memory that clients' writes hold.
       admission_({.writes = options.max_waiting_writes,
                   .write_bytes = options.max_waiting_write_bytes,
                   .reads = options.max_waiting_reads},
                  region.id < kFirstUserRegion ? nullptr : &parts.log_memory),
-      region_(std::make_shared<const Region>(std::move(region))),
+      members_(std::move(region), self, recovered.resident),
       random_(seed),
-      raft_(RaftOptions(options, region_id_, self, parts.observer), RaftStart(*region_, recovered),
-            random_, parts.clock.Now()),
-      proposals_(region_id_),
-      flushed_applied_(recovered.applied.index),
-      committed_(raft_.tail().committed().value()),
-      impaired_(raft_.hard_state().impaired_until.has_value()),
-      gate_(GateState{.region = region_, .self = self}),
-      apply_({.region = region_id_,
+      raft_(RaftOptions(options, members_.region_id(), self, parts.observer),
+            RaftStart(members_.region(), recovered), random_, parts.clock.Now()),
+      proposals_(members_.region_id()),
+      hibernation_(parts.clock.Now(), options),
+      compactor_(recovered.applied.index),
+      split_merge_(recovered.replay_to),
+      published_(raft_, members_.shared_region()),
+      apply_({.region = members_.region_id(),
               .self = self,
               .max_batch_bytes = options.max_apply_batch_bytes,
               .clock = &parts.clock,
@@ -137,13 +173,9 @@ Replica::Replica(const ReplicaOptions& options, const Parts& parts, Host& host, 
               .watcher = parts.data_watcher,
               .background = &parts.background,
               .group = &parts.apply_group},
-             *region_, parts.engine, parts.files, parts.apply_executor, std::move(machine),
+             members_.region(), parts.engine, parts.files, parts.apply_executor, std::move(machine),
              recovered.applied, ApplyCallbacks()) {
   if (recovered.install_pending) installing_ = recovered.log.base;
-  split_.replay_to = recovered.replay_to;
-  may_hasten_from_ = parts.clock.Now() + options.vote_refusal;
-  addresses_.Learn(*region_);
-  addresses_.Learn(recovered.resident);
 }
 
 std::shared_ptr<Replica> Replica::Create(const ReplicaOptions& options, const Parts& parts,
@@ -160,30 +192,20 @@ std::shared_ptr<Replica> Replica::Create(const ReplicaOptions& options, const Pa
   return replica;
 }
 
-Replica::~Replica() = default;
-
 ApplyQueue::Callbacks Replica::ApplyCallbacks() {
   return {
       .on_applied =
           [this](Index index) {
-            bool post = false;
-            {
-              MutexLock lock(mutex_);
-              post = !applied_.has_value();
-              applied_ = index;
-            }
-            if (!post) return;
+            if (!inbox_.OnApplied(index)) return;
+            Task flush = WhileAlive([this] { FlushApplied(); });
             if (RUTILE_BUGGIFY("buggify store: it takes long to hear of what is applied")) {
-              return parts_.executor.PostAfter(kBuggifyDelay,
-                                               WhileAlive([this] { FlushApplied(); }));
+              return parts_.executor.PostAfter(kBuggifyDelay, std::move(flush));
             }
-            parts_.executor.Post(WhileAlive([this] { FlushApplied(); }));
+            parts_.executor.Post(std::move(flush));
           },
       .on_region =
-          [this](const Region& changed, std::vector<Region> parts) {
-            MutexLock lock(mutex_);
-            new_region_ = std::make_shared<const Region>(changed);
-            std::ranges::move(parts, std::back_inserter(new_parts_));
+          [this](const Region& changed, std::vector<Region> children) {
+            inbox_.OnRegionUpdate({std::make_shared<const Region>(changed), std::move(children)});
           },
       .on_failure = [this](const Status& status) { host_.OnFailure(status); },
       .on_damage = [this](const Status& status, bool is_stuck) { OnApplyDamage(status, is_stuck); },
@@ -195,72 +217,16 @@ ApplyQueue::Callbacks Replica::ApplyCallbacks() {
       .on_absorbed = [this](const Region& source) { host_.OnAbsorbed(source); }};
 }
 
-bool Replica::Tick() {
-  ticks_ = NeedsTicks();
-  if (!ticks_ && !retired_) CollectLog();
-  if (!ticks_) return false;  // Until Handle() finds it awake.
-  HeedLiveness();
-  HeedLogMemory();
-  WatchLog();
-  CheckDisk();
-  const Instant now = parts_.clock.Now();  // After all that tells the core a time.
-  HeedPledge(now);
-  HeedBacking(now);
-  // No member may sleep through the end of a merge.
-  if (region_->frozen) Handle(raft_.Beat(now));
-  Handle(raft_.Tick(now));
-  Unpark();
-  AskIfSilent();
-  if (now >= next_collect_ || RUTILE_BUGGIFY("buggify store: the log is collected early")) {
-    next_collect_ = now + options_.log_collect_every;
-    CollectLog();
-  }
-  return true;
-}
+// --- Client requests.
 
-// A leader whose own disk is late commits by the others' disks, and the region stands still with
-// the next of them that fails. So while the log of this store is late its replicas have the
-// lowest priority: they hand over to whoever has kept up, and do not come back before the disk
-// has been well for a while. Where all stores are late it changes nothing.
-void Replica::WatchLog() {
-  if (options_.late_log == Duration::zero()) return;
-  const Instant now = parts_.clock.Now();
-  const Duration wait = parts_.log_writer.LongestWait();
-  if (wait >= options_.late_log) log_late_until_ = now + kLogCalm;
-  const bool late = now < log_late_until_;
-  if (late == log_is_late_) return;
-  log_is_late_ = late;
-  RUTILE_SOMETIMES(late && raft_.is_leader(), "store: a leader's own log is late");
-  if (raft_.is_leader()) {
-    RUTILE_LOG(parts_.logger, kWarn,
-               late ? "this store's log is late: the leader hands over to whoever has kept up"
-                    : "this store's log is in time again, and its replica still leads",
-               {"region", ToString(region_id_)}, {"term", ToString(raft_.term())},
-               {"last", ToString(raft_.tail().last())},
-               {"durable", ToString(raft_.tail().durable())},
-               {"waits_ms", std::to_string(ToMilliseconds(wait))});
-  }
-  SetPriority();
+std::optional<RegionError> Replica::CheckRequest(const std::optional<RegionEpoch>& epoch,
+                                                 PeerId peer) const {
+  if (teardown_.is_stopped() || region().IsWaiting()) return RegionNotFound{region_id()};
+  if (region().frozen) return Merging{region_id()};
+  if (!peer.IsZero() && peer != self()) return MismatchPeerId{.requested = peer, .actual = self()};
+  if (epoch && *epoch != region().epoch) return EpochNotMatch{host_.PartsSince(*epoch, region())};
+  return std::nullopt;
 }
-
-// The Raft core moves leadership to the voter with the best disk, without any help from placement.
-// If all disks are equally bad, the leader stays.
-void Replica::CheckDisk() {
-  const DiskCondition condition = parts_.disk_monitor.condition();
-  if (std::exchange(disk_, condition) != condition) SetPriority();
-}
-
-void Replica::SetPriority() {
-  std::int32_t priority = options_.leader_priority;
-  if (log_is_late_) priority = kLateLogPriority;
-  if (disk_ != DiskCondition::kHealthy) {
-    priority = kLateLogPriority - static_cast<std::int32_t>(disk_);
-  }
-  if (rebuild_.is_damaged()) priority = kDamagedPriority;
-  Handle(raft_.SetPriority(parts_.clock.Now(), priority));
-}
-
-// --- What comes in.
 
 void Replica::Write(WriteRequest request) {
   std::string reason;
@@ -268,10 +234,12 @@ void Replica::Write(WriteRequest request) {
       admission_.AdmitWrite(request.payload.size(), request.priority, &reason);
   if (RUTILE_BUGGIFY("buggify store: a write is refused")) admitted.reset();
   if (!admitted) {
-    // What it has proposed and nobody has decided yet may fill the place, for as long as it is cut
-    // off: whoever comes then is better told where to go.
-    const GateState gate = gate_.Get();
-    if (!gate.is_leader) return request.done(RegionError(NotLeaderIn(*gate.region, gate.leader)));
+    // The undecided proposals of a partitioned former leader can use up the quota for a long time.
+    // Redirecting the client helps it more than asking it to wait.
+    const GateState state = gate();
+    if (!state.is_leader) {
+      return request.done(RegionError(members_.NotLeaderIn(*state.region, state.leader)));
+    }
     return request.done(
         RegionError(ServerIsBusy{.reason = std::move(reason), .backoff = kBusyBackoff}));
   }
@@ -279,135 +247,50 @@ void Replica::Write(WriteRequest request) {
   Enqueue(std::move(request));
 }
 
-void Replica::Read(ReadRequest request) {
-  std::string reason;
-  std::optional<Admitted> admitted = admission_.AdmitRead(request.priority, &reason);
-  if (RUTILE_BUGGIFY("buggify store: a read is refused")) admitted.reset();
-  if (!admitted) {
-    return request.Refuse(
-        RegionError(ServerIsBusy{.reason = std::move(reason), .backoff = kBusyBackoff}));
-  }
-  request.admitted = std::move(*admitted);
-  Enqueue(std::move(request));
-}
-
 void Replica::Enqueue(WriteRequest request) {
-  std::vector<WriteRequest> refused;
-  bool post = false;
-  {
-    MutexLock lock(mutex_);
-    post = !closed_ && incoming_writes_.empty();
-    (closed_ ? refused : incoming_writes_).push_back(std::move(request));
+  switch (inbox_.Push(request)) {
+    case ReplicaInbox::Pushed::kClosed:
+      return request.done(RegionError(RegionNotFound{region_id()}));
+    case ReplicaInbox::Pushed::kJoined: return;
+    case ReplicaInbox::Pushed::kFirst: break;
   }
-  for (WriteRequest& late : refused) late.done(RegionError(RegionNotFound{region_id_}));
-  if (!post) return;
+  Task flush = WhileAlive([this] { FlushWrites(); });
   if (const Duration pause = parts_.log_memory.Pause(); pause > Duration::zero()) {
     RUTILE_SOMETIMES(true, "store: writes gather for want of memory");
     parts_.log_memory.NotePause();
-    return parts_.executor.PostAfter(pause, WhileAlive([this] { FlushWrites(); }));
+    return parts_.executor.PostAfter(pause, std::move(flush));
   }
-  // Alone, it goes at once; with others under way, more may gather until the executor gets to it.
+  // A lone write is proposed at once. With others in flight, waiting lets a batch form.
   if (proposals_.size() == 0) {
-    parts_.executor.Dispatch(WhileAlive([this] { FlushWrites(); }));
+    parts_.executor.Dispatch(std::move(flush));
   } else {
-    parts_.executor.Post(WhileAlive([this] { FlushWrites(); }));
+    parts_.executor.Post(std::move(flush));
   }
-}
-
-void Replica::OnMessage(StoreId from, raft::Message message, std::uint64_t pledge) {
-  parts_.executor.Dispatch(WhileAlive([this, from, pledge, message = std::move(message)]() mutable {
-    if (!Takes(message)) return;
-    if (message.snapshot && MayLoseParts()) return KeepParts(from, std::move(message));
-    Hear(from, message);
-    HeedLiveness();
-    if (pledge != 0) TakePledge(from, message, pledge);
-    if (message.type == raft::MessageType::kPreVote || message.type == raft::MessageType::kVote) {
-      HearCandidate(message);
-    }
-    if (!message.slice.empty()) HeedLogMemory();
-    if (message.type == raft::MessageType::kReadIndex && message.context) {
-      // As close to the core's own answer as this: see raft::Message::context.
-      *message.context = AnswerQuestions(*message.context);
-    }
-    const PeerId sender = message.from;
-    const std::optional<LogId> snapshot =
-        message.snapshot ? std::optional(message.snapshot->id) : std::nullopt;
-    Handle(raft_.Step(parts_.clock.Now(), std::move(message)));
-    if (snapshot) DropUnused(*snapshot);
-    if (sender == raft_.leader()) heard_leader_ = parts_.clock.Now();
-  }));
-}
-
-void Replica::TransferLeadership(PeerId to) {
-  parts_.executor.Post(WhileAlive([this, to] {
-    if (!retired_) Handle(raft_.TransferLeadership(parts_.clock.Now(), to));
-  }));
-}
-
-void Replica::CollectIfQuiet() {
-  parts_.executor.Post(WhileAlive([this] {
-    if (!ticks_ && !retired_) CollectLog();
-  }));
-}
-
-void Replica::OnSnapshotSent(PeerId to, LogId id, bool sent) {
-  parts_.executor.Post(WhileAlive([this, to, id, sent] {
-    if (!retired_) Handle(raft_.OnSnapshotSent(parts_.clock.Now(), to, id, sent));
-  }));
-}
-
-NotLeader Replica::NotLeaderError() const { return NotLeaderIn(*region_, raft_.leader()); }
-
-NotLeader Replica::NotLeaderIn(const Region& region, PeerId leader) const {
-  NotLeader error{.region = region_id_, .leader = {}};
-  if (leader != PeerId() && leader != self_) {
-    if (const Peer* peer = region.FindPeer(leader)) error.leader = *peer;
-  }
-  return error;
-}
-
-std::optional<RegionError> Replica::Refusal(const std::optional<RegionEpoch>& epoch,
-                                            PeerId peer) const {
-  if (retired_ || region_->IsWaiting()) return RegionNotFound{region_id_};
-  if (region_->frozen) return Merging{region_id_};
-  if (peer != PeerId() && peer != self_) return MismatchPeerId{.requested = peer, .actual = self_};
-  if (epoch && *epoch != region_->epoch) {
-    return EpochNotMatch{host_.PartsSince(*epoch, *region_)};
-  }
-  return std::nullopt;
 }
 
 void Replica::FlushWrites() {
-  RouseForClient();
-  std::vector<WriteRequest> requests;
-  {
-    MutexLock lock(mutex_);
-    requests.swap(incoming_writes_);
-  }
+  WakeForRequest();
+  std::vector<WriteRequest> requests = inbox_.TakeWrites();
   std::vector<Bytes> payloads;
   std::vector<Proposal> accepted;
   bool merges = false;
-  const std::size_t max_entry_bytes = MaxEntryBytes(options_, region_id_);
+  const std::size_t max_entry_bytes = MaxEntryBytes(options_, region_id());
   for (WriteRequest& request : requests) {
-    std::optional<RegionError> error = Refusal(request.epoch, request.peer);
-    if (IsMerge(region_id_, request.payload)) {
+    std::optional<RegionError> error = CheckRequest(request.epoch, request.peer);
+    if (IsMerge(region_id(), request.payload)) {
       if (error && std::holds_alternative<Merging>(*error)) error.reset();
       merges = true;
     }
     if (!error && !raft_.is_leader()) {
-      if (MayPark()) {
-        RUTILE_SOMETIMES(true, "store: a write waits for a leader to be known");
-        parked_writes_.push_back(std::move(request));
-        continue;
-      }
-      error = NotLeaderError();
+      if (parked_.TryPark(request, raft_, parts_.clock, options_)) continue;
+      error = members_.NotLeaderError(raft_.leader());
     }
     if (!error && request.term != Term() && request.term != raft_.term()) {
       RUTILE_SOMETIMES(true, "store: a write for an older term of this leader");
       error = StaleCommand{};
     }
     if (!error && request.payload.size() > max_entry_bytes) {
-      error = RaftEntryTooLarge{.region = region_id_,
+      error = RaftEntryTooLarge{.region = region_id(),
                                 .entry_bytes = request.payload.size(),
                                 .limit_bytes = max_entry_bytes};
     }
@@ -424,11 +307,11 @@ void Replica::FlushWrites() {
   }
   if (payloads.empty()) return;
 
-  HeedLogMemory();
+  CheckLogMemory();
   const Instant now = parts_.clock.Now();
   auto [outcome, effects] = raft_.Propose(now, std::move(payloads));
   if (const auto* proposed = std::get_if<raft::Proposed>(&outcome)) {
-    if (merges) merge_at_ = raft_.tail().last();
+    if (merges) split_merge_.OnMergeProposed(raft_.tail().last());
     LogId id = proposed->id;
     for (Proposal& proposal : accepted) {
       proposal.id = id;
@@ -440,71 +323,160 @@ void Replica::FlushWrites() {
   } else {
     const bool busy = std::get<raft::ProposeError>(outcome) == raft::ProposeError::kBusy;
     RUTILE_SOMETIMES(!busy, "store: a write comes during a transfer of leadership");
-    const RegionError error = busy ? TooMuchWaits(region_id_) : RegionError(NotLeaderError());
+    const RegionError error =
+        busy ? TooMuchWaits(region_id()) : RegionError(members_.NotLeaderError(raft_.leader()));
     for (Proposal& proposal : accepted) proposal.done(error);
   }
   Handle(std::move(effects));
 }
 
-// While nobody leads, requests wait a moment for somebody to: a client that is sent away has
-// nowhere to go, and comes back with ever longer pauses. Returns whether there is room to wait.
-bool Replica::MayPark() {
-  if (raft_.leader() != PeerId() || raft_.poisoned()) return false;
-  const std::size_t parked = parked_writes_.size() + parked_reads_.size();
-  if (parked >= options_.max_parked_requests) return false;
-  if (parked == 0) parked_until_ = parts_.clock.Now() + options_.park_time;
-  return parts_.clock.Now() < parked_until_;
+void Replica::Read(ReadRequest request) {
+  std::string reason;
+  std::optional<Admitted> admitted = admission_.AdmitRead(request.priority, &reason);
+  if (RUTILE_BUGGIFY("buggify store: a read is refused")) admitted.reset();
+  if (!admitted) {
+    return request.Refuse(
+        RegionError(ServerIsBusy{.reason = std::move(reason), .backoff = kBusyBackoff}));
+  }
+  request.admitted = std::move(*admitted);
+  Enqueue(std::move(request));
 }
 
-// Takes parked requests up again when a leader is known, or refuses them when their time is up.
-void Replica::Unpark() {
-  if (parked_writes_.empty() && parked_reads_.empty()) return;
-  std::vector<WriteRequest> writes;
-  std::vector<ReadRequest> reads;
-  if (raft_.leader() == PeerId() && parts_.clock.Now() < parked_until_) return;
-  writes.swap(parked_writes_);
-  reads.swap(parked_reads_);
-  RUTILE_SOMETIMES(raft_.leader() == PeerId(), "store: nobody came to lead in time");
-  if (raft_.leader() == PeerId()) {
-    for (WriteRequest& write : writes) write.done(RegionError(NotLeaderError()));
-    for (ReadRequest& read : reads) read.Refuse(NotLeaderError());
-    return;
+void Replica::Enqueue(ReadRequest request) {
+  switch (inbox_.Push(request)) {
+    case ReplicaInbox::Pushed::kClosed: return request.Refuse(RegionNotFound{region_id()});
+    case ReplicaInbox::Pushed::kJoined: return;
+    case ReplicaInbox::Pushed::kFirst: break;
   }
-  // By way of the executor: this may be in the middle of carrying out effects.
-  for (WriteRequest& write : writes) Enqueue(std::move(write));
-  for (ReadRequest& read : reads) Enqueue(std::move(read));
+  parts_.executor.Dispatch(WhileAlive([this] { FlushReads(); }));
+}
+
+void Replica::FlushReads() {
+  WakeForRequest();
+  std::vector<ReadRequest> requests = inbox_.TakeReads();
+  std::vector<ReadRequest> accepted;
+  for (ReadRequest& read : requests) {
+    std::optional<RegionError> error = CheckRequest(read.epoch, read.peer);
+    if (!error && !raft_.is_leader()) {
+      if (parked_.TryPark(read, raft_, parts_.clock, options_)) continue;
+      if (!read.from_follower) error = members_.NotLeaderError(raft_.leader());
+    }
+    if (error) {
+      read.Refuse(*std::move(error));
+    } else {
+      accepted.push_back(std::move(read));
+    }
+  }
+  if (accepted.empty()) return;
+  auto [id, context] = reads_.Add(std::move(accepted), raft_.is_leader());
+  // A follower sends the questions to the leader. The leader answers its own right here.
+  if (context && raft_.is_leader()) {
+    context = AnswerQuestions(*context, /*is_leader=*/true, region_id(), host_);
+  }
+  Handle(raft_.ReadIndex(parts_.clock.Now(), id, std::move(context)));
+}
+
+void Replica::ServeReads() {
+  RUTILE_SOMETIMES(installing_ && reads_.has_confirmed(), "store: reads wait for an install");
+  if (installing_) return;  // The engine holds a mix of old and new data.
+  const Index applied = raft_.tail().applied();
+  while (std::optional<ReadQueue::Confirmed> ready = reads_.PopReady(applied)) {
+    for (ReadRequest& read : ready->reads) {
+      if (ready->generation != reads_.Generation(raft_.term())) {
+        RUTILE_SOMETIMES(true, "store: a confirmed read has to ask again");
+        Enqueue(std::move(read));
+      } else {
+        // The region may have changed while the read waited.
+        read.done(CheckRequest(read.epoch, read.peer), std::move(read.answer));
+      }
+    }
+  }
+}
+
+// Resubmits the parked requests when a leader is known, or fails them when their time is up.
+void Replica::ResumeParked() {
+  std::optional<RequestBatch> batch = parked_.Release(raft_, parts_.clock);
+  if (!batch) return;
+  if (raft_.leader().IsZero()) return batch->Fail(NotLeader{.region = region_id()});
+  // They go through the executor, because this may run in the middle of Handle().
+  for (WriteRequest& write : batch->writes) Enqueue(std::move(write));
+  for (ReadRequest& read : batch->reads) Enqueue(std::move(read));
+}
+
+// --- Messages and completions.
+
+void Replica::OnMessage(StoreId from, raft::Message message, std::uint64_t pledge) {
+  parts_.executor.Dispatch(WhileAlive([this, from, pledge, message = std::move(message)]() mutable {
+    if (teardown_.is_stopped() || !members_.Accepts(message)) return;
+    if (message.snapshot && DeferSnapshot(from, message)) return;
+    if (members_.OnMessage(from, message)) host_.SendNews(from, message.from, region());
+    SyncLiveness();
+    if (pledge != 0 && lease_.OnPromise(from, message, pledge, parts_.beat, raft_)) {
+      lease_.UpdateBacked(parts_.clock.Now(), region(), parts_.beat, options_, raft_);
+    }
+    if (message.type == raft::MessageType::kPreVote || message.type == raft::MessageType::kVote) {
+      hibernation_.DelayEarlyElection(parts_.clock.Now(), options_);
+      CheckPromise(parts_.clock.Now());
+      if (lease_.OnVoteRequest(message, raft_)) {
+        const Pledge& promise = *lease_.promise();
+        host_.Send(promise.store, Encode(PledgeQuery{.region = region_id(), .term = promise.term}));
+      }
+    }
+    if (!message.slice.empty()) CheckLogMemory();
+    if (message.type == raft::MessageType::kReadIndex && message.context) {
+      // This must happen just before the step. See raft::Message::context.
+      *message.context = AnswerQuestions(*message.context, raft_.is_leader(), region_id(), host_);
+    }
+
+    const PeerId sender = message.from;
+    const std::optional<LogId> snapshot =
+        message.snapshot ? std::optional(message.snapshot->id) : std::nullopt;
+    Handle(raft_.Step(parts_.clock.Now(), std::move(message)));
+
+    // A snapshot is useless if the log has reached its index without it. The apply queue removes
+    // the file of the one that it has installed.
+    if (snapshot && !installing_ && !teardown_.is_stopped() &&
+        snapshot->index <= raft_.tail().committed() && snapshot->index != installed()) {
+      parts_.background.Post(
+          WhileAlive([this, id = *snapshot] { RemoveUnusedSnapshot(region_id(), id, parts_); }));
+    }
+    if (sender == raft_.leader()) hibernation_.OnLeaderContact(parts_.clock.Now());
+  }));
+}
+
+void Replica::OnPledgeQuery(const PledgeQuery& query) {
+  parts_.executor.Post(WhileAlive([this, query] {
+    if (teardown_.is_stopped()) return;
+    if (query.is_over) return lease_.OnTermOver(query.term, raft_);
+    Handle(raft_.Beat(parts_.clock.Now()));
+  }));
+}
+
+void Replica::OnSnapshotSent(PeerId to, LogId id, bool sent) {
+  parts_.executor.Post(WhileAlive([this, to, id, sent] {
+    if (!teardown_.is_stopped()) Handle(raft_.OnSnapshotSent(parts_.clock.Now(), to, id, sent));
+  }));
 }
 
 void Replica::FlushDurable() {
-  raft::Mark mark;
-  {
-    MutexLock lock(mutex_);
-    mark = *durable_;
-    durable_.reset();
-  }
-  if (retired_) return MaybeRetired();
+  const raft::Mark mark = inbox_.TakeDurable();
+  if (teardown_.is_stopped()) return MaybeFinishTeardown();
   Handle(raft_.OnDurable(parts_.clock.Now(), mark));
-  TellRegion();
+  ReportRegion();
 }
 
 void Replica::FlushApplied() {
-  Index index;
-  {
-    MutexLock lock(mutex_);
-    index = *applied_;
-    applied_.reset();
-  }
-  // After the index: a descriptor that came in between would wait for the next entry.
-  const bool changed = TakeRegion();
-  if (retired_) return TellRegion();
+  const Index index = inbox_.TakeApplied();
+  // In the other order, a descriptor that arrived in between would wait for the next entry.
+  const bool changed = split_merge_.AddUpdate(inbox_.TakeRegionUpdate());
+  if (teardown_.is_stopped()) return ReportRegion();
   if (changed) {
-    TellRemoved(*std::exchange(region_, split_.left));
-    split_.applied_at = raft_.tail().applying();  // The descriptor may be newer than `index`.
-    addresses_.Learn(*region_);
-    addresses_.Forget(*region_);
+    NotifyRemoved(*members_.SetRegion(split_merge_.unreported().region));
+    // The descriptor may be newer than `index`.
+    split_merge_.HoldUntilDurable(raft_.tail().applying());
   }
   if (installing_ && installing_->index <= index) installing_.reset();
-  applied_at_.emplace_back(parts_.engine.WrittenSequence(), index);
+  compactor_.OnApplied(parts_.engine.WrittenSequence(), index);
   // An install reports the snapshot's index, which the tail has counted as applied all along.
   if (index > raft_.tail().applied()) {
     Handle(raft_.OnApplied(parts_.clock.Now(), index));
@@ -512,22 +484,22 @@ void Replica::FlushApplied() {
     PublishGate();
   }
   if (changed) {
-    TellLiveness();
-    TellRegion();
+    SyncLiveness(/*force=*/true);
+    ReportRegion();
     host_.OnStateChanged(*this);
-    // Clients wait until the followers have applied a step of a merge, too.
-    if (merge_at_.term == raft_.term()) Handle(raft_.Beat(parts_.clock.Now()));
+    // Clients wait until the followers have applied a merge step too.
+    if (split_merge_.HasProposedMerge(raft_.term())) Handle(raft_.Beat(parts_.clock.Now()));
   }
   ServeReads();
-  if (split_.retires || (changed && region_->HasRemoved(self_))) BeginRetirement();
+  if (teardown_.is_retiring() || (changed && region().HasRemoved(self()))) BeginRetirement();
 }
 
-// --- What goes out.
+// --- Effects of the Raft core.
 
 void Replica::Handle(raft::Effects effects) {
-  NoteForwardedReads(effects.messages);
-  if (effects.install) ++installs_;
-  // Before any message: what leaves may let another peer lead.
+  reads_.ObserveOutgoing(effects.messages, raft_.term());
+  if (effects.install) reads_.Invalidate();
+  // The gate comes first, because a message may let another peer lead.
   PublishGate();
   SendMessages(effects.messages);
   if (effects.write) SubmitWrite(std::move(*effects.write), effects.install.has_value());
@@ -537,143 +509,123 @@ void Replica::Handle(raft::Effects effects) {
     proposals_.SettleBySnapshot(effects.install->id);
   }
   proposals_.RefuseOverruled(raft_.tail());
-  if (!effects.committed.empty()) HandOut(std::move(effects.committed));
-  for (raft::ReadReady& ready : effects.reads) OnReadReady(std::move(ready));
+  if (!effects.committed.empty()) {
+    std::vector<Proposal> committed = proposals_.Take(effects.committed.last());
+    RecordCommitLatency(committed, parts_);
+    apply_.PushEntries(std::move(effects.committed), std::move(committed));
+  }
+  for (const raft::ReadReady& ready : effects.reads) {
+    const NotLeader not_leader = members_.NotLeaderError(raft_.leader());
+    if (reads_.OnReadIndex(ready, raft_.term(), not_leader)) ServeReads();
+  }
   for (const raft::ColdRead& read : effects.cold_reads) StartColdRead(read);
-  for (const raft::SnapshotWanted& wanted : effects.snapshots) WantSnapshot(wanted.to_peer);
+  for (const raft::SnapshotWanted& wanted : effects.snapshots) {
+    rebuild_.OnSnapshotWanted(wanted.to_peer, raft_, parts_.clock.Now());
+    if (const std::optional<Peer> peer = members_.Find(wanted.to_peer)) {
+      host_.SendSnapshot(region_id(), self(), *peer, raft_.term());
+    } else {
+      OnSnapshotSent(wanted.to_peer, {}, /*sent=*/false);  // The core will ask again.
+    }
+  }
   if (!effects.poisoned.empty()) {
     RUTILE_LOG(parts_.logger, kError, "replica is poisoned: it takes no further part in its region",
-               {"region", ToString(region_id_)}, {"peer", ToString(self_)},
+               {"region", ToString(region_id())}, {"peer", ToString(self())},
                {"reason", effects.poisoned});
-    poisoned_.store(true, std::memory_order_relaxed);
+    published_.MarkPoisoned();
     proposals_.Abandon("its replica on this store takes no further part");
-    parts_.beat.NoteTrouble();  // Its followers may sleep.
+    parts_.beat.NoteTrouble();  // Hibernating followers would not notice otherwise.
     host_.OnReplicaStopped(*this);
   }
   if (effects.state_changed) {
     if (!raft_.is_leader()) proposals_.OnOfficeLost();
     host_.OnStateChanged(*this);
-    NoteMended();
-    LeadParts();
-    Unpark();
+    if (published_.ClearImpaired(raft_.hard_state())) LogNoLongerImpaired(*this, parts_.logger);
+    if (raft_.is_leader()) {
+      const std::vector<RegionId> children = split_merge_.TakeLeaderless(parts_.clock.Now());
+      if (!children.empty()) host_.LeadParts(children);
+    }
+    ResumeParked();
   }
-  NoteCachedLog();
-  committed_.store(raft_.tail().committed().value(), std::memory_order_relaxed);
-  KeepTicking();
+  compactor_.OnLogChanged(raft_.tail(), parts_.log_memory);
+  published_.PublishLogSizes(raft_.tail());
+  published_.PublishCommitted(raft_.tail());
+  WakeIfNeeded();
 }
 
 void Replica::PublishGate() {
-  RenewBacking();
-  GateState state{.self = self_,
-                  .term = raft_.term(),
-                  .is_leader = raft_.is_leader() && !retired_,
-                  .leader = retired_ ? PeerId() : raft_.leader(),
-                  .lease_until = {},
-                  .generation = Generation(),
-                  .whole = !installing_ && !retired_,
-                  .is_retired = retired_,
-                  .applied = raft_.tail().applied()};
-  const raft::LogTail& tail = raft_.tail();
-  // The state machine has what earlier leaders acknowledged once it has applied something of this
-  // leader's term (Raft 6.4).
-  if (state.is_leader && !IsSplitting() && !region_->frozen &&
-      tail.TermAt(tail.applied()) == state.term) {
-    state.lease_until = raft_.LeaseUntil();
+  lease_.ResetIfOutdated(options_, raft_);
+  const Term term = raft_.term();
+  published_.PublishGate(raft_, members_.shared_region(),
+                         {.generation = reads_.Generation(term),
+                          .is_stopped = teardown_.is_stopped(),
+                          .is_installing = is_installing(),
+                          .is_splitting = split_merge_.IsSplitting(raft_.tail()),
+                          .has_follower_reads = reads_.HasFollowerReads(term)},
+                         lease_.backing());
+}
+
+void Replica::SendMessages(const raft::Messages& messages) {
+  for (const raft::Message& message : messages) {
+    if (RUTILE_BUGGIFY("buggify store: a message to a peer is dropped")) continue;
+    const std::optional<Peer> peer = members_.Find(message.to);
+    if (!peer) continue;
+    if (!message.slice.empty()) parts_.log_metrics.appends.Add();
+    const std::uint64_t pledge =
+        options_.quiet_groups ? lease_.Promise(message, *peer, region(), parts_.beat, raft_) : 0;
+    host_.Send(peer->store, Encode(region_id(), message, pledge));
   }
-  // What is committed becomes known to followers, and through them to their readers, before it is
-  // applied here. Nobody but a reader can tell, so it matters only where followers serve reads.
-  const bool ready = followers_read_ != state.term || tail.applied() == tail.committed();
-  gate_.Publish(region_, state, ready, backing_);
 }
 
 void Replica::SubmitWrite(raft::LogWrite write, bool installs) {
-  wal::RegionWrite out{.region = region_id_,
-                       .peer = self_,
+  wal::RegionWrite out{.region = region_id(),
+                       .peer = self(),
                        .term = write.log.mark.term,
                        .epoch = write.log.mark.epoch.value(),
                        .reset = write.log.reset,
                        .cut = write.log.cut,
                        .slice = std::move(write.log.slice)};
   if (write.hard_state) out.state = EncodeHardState(*write.hard_state);
-  {
-    MutexLock lock(mutex_);
-    ++log_writes_;
-  }
-  parts_.log_writer.Submit(
-      std::move(out), WhileAlive([this, installs, mark = write.log.mark] {
-        if (installs) apply_.MayInstall();
-        bool post = false;
-        {
-          MutexLock lock(mutex_);
-          --log_writes_;
-          post = !durable_.has_value();
-          // Writes become durable in order, so the newest mark speaks for all before it.
-          durable_ = mark;
-        }
-        if (!post) return;
-        if (RUTILE_BUGGIFY("buggify store: it takes long to hear of a durable write")) {
-          return parts_.executor.PostAfter(kBuggifyDelay, WhileAlive([this] { FlushDurable(); }));
-        }
-        parts_.executor.Post(WhileAlive([this] { FlushDurable(); }));
-      }));
-}
-
-void Replica::SendMessages(const raft::Messages& messages) {
-  for (const raft::Message& message : messages) {
-    if (RUTILE_BUGGIFY("buggify store: a message to a peer is dropped")) continue;
-    if (const std::optional<Peer> peer = addresses_.Find(message.to)) {
-      if (!message.slice.empty()) parts_.log_metrics.appends.Add();
-      host_.Send(peer->store, Encode(region_id_, message, PledgeWith(message, *peer)));
+  Task on_durable = WhileAlive([this, installs, mark = write.log.mark] {
+    if (installs) apply_.MayInstall();
+    if (!inbox_.OnLogWriteDurable(mark)) return;
+    Task flush = WhileAlive([this] { FlushDurable(); });
+    if (RUTILE_BUGGIFY("buggify store: it takes long to hear of a durable write")) {
+      return parts_.executor.PostAfter(kBuggifyDelay, std::move(flush));
     }
-  }
-}
-
-void Replica::HandOut(LogSlice committed) {
-  std::vector<Proposal> proposals = proposals_.Take(committed.last());
-  if (!proposals.empty()) {
-    const Instant now = parts_.clock.Now();
-    for (const Proposal& proposal : proposals) {
-      parts_.log_metrics.commit_time.Observe(now - proposal.since);
-      if (proposal.trace) proposal.trace->Enter(RequestTrace::Stage::kApply, now);
-    }
-  }
-  apply_.PushEntries(std::move(committed), std::move(proposals));
+    parts_.executor.Post(std::move(flush));
+  });
+  inbox_.OnLogWriteSubmitted();
+  parts_.log_writer.Submit(std::move(out), std::move(on_durable));
 }
 
 void Replica::StartColdRead(const raft::ColdRead& read) {
   parts_.log_metrics.cold_reads.Add();
   parts_.background.Post(WhileAlive([this, read] {
-    Result<LogSlice> slice = parts_.wal.Read(region_id_, read.prev.index, read.to, read.max_bytes);
+    Result<LogSlice> slice = parts_.wal.Read(region_id(), read.prev.index, read.to, read.max_bytes);
     if (!slice.ok()) {
       RUTILE_LOG(parts_.logger, kWarn, "cannot read the log for a peer that is behind",
-                 {"region", ToString(region_id_)}, {"prev", ToString(read.prev)},
+                 {"region", ToString(region_id())}, {"prev", ToString(read.prev)},
                  {"error", slice.status().ToString()});
     }
     parts_.executor.Post(WhileAlive(
         [this, read, found = slice.ok() ? std::move(slice).value() : LogSlice{}]() mutable {
           if (!found.empty()) parts_.log_metrics.cold_answers.Add();
-          if (!retired_) Handle(raft_.OnColdRead(parts_.clock.Now(), read, std::move(found)));
+          if (teardown_.is_stopped()) return;
+          Handle(raft_.OnColdRead(parts_.clock.Now(), read, std::move(found)));
         }));
   }));
 }
 
-void Replica::WantSnapshot(PeerId to) {
-  NoteSnapshotWanted(to);
-  if (const std::optional<Peer> peer = addresses_.Find(to)) {
-    return host_.SendSnapshot(region_id_, self_, *peer, raft_.term());
-  }
-  // It is asked for again; the core must not wait for what nobody sends.
-  OnSnapshotSent(to, {}, false);
-}
+// --- Status.
 
 void Replica::CollectStatus(UniqueFunction<void(std::optional<ReplicaStatus>)> done) {
   parts_.executor.Post([this, weak = weak_from_this(), done = std::move(done)]() mutable {
     const auto alive = weak.lock();
-    if (alive == nullptr || retired_) return done(std::nullopt);
+    if (alive == nullptr || teardown_.is_stopped()) return done(std::nullopt);
     const raft::LogTail& tail = raft_.tail();
     done(ReplicaStatus{
-        .region = *region_,
-        .self = self_,
+        .region = region(),
+        .self = self(),
         .leader = raft_.leader(),
         .role = raft_.role(),
         .term = raft_.term(),
@@ -687,7 +639,7 @@ void Replica::CollectStatus(UniqueFunction<void(std::optional<ReplicaStatus>)> d
         .submitted = tail.submitted(),
         .first_resident = tail.first_resident(),
         .resident_bytes = tail.resident_bytes(),
-        .log_segments = parts_.wal.SegmentsSince(region_id_),
+        .log_segments = parts_.wal.SegmentsSince(region_id()),
         .peers = raft_.Peers(),
         .quiet = raft_.is_quiet(),
         .impaired_until = raft_.hard_state().impaired_until

@@ -1,7 +1,5 @@
 #pragma once
 
-#include <cstddef>
-#include <cstdint>
 #include <vector>
 
 #include "base/diagnostics/log.h"
@@ -15,13 +13,11 @@
 #include "store/apply/apply_group.h"
 #include "store/apply/state_machine.h"
 #include "store/data_watcher.h"
-#include "store/disk/disk_condition.h"
 #include "store/disk/disk_guard.h"
 #include "store/liveness/store_heartbeat.h"
 #include "store/log/log_memory.h"
 #include "store/log/log_metrics.h"
 #include "store/region/region.h"
-#include "store/repair/data_state.h"
 #include "store/replica/ticker.h"
 #include "wal/wal.h"
 
@@ -58,43 +54,15 @@ struct RecoveredReplica {
   LogId applied = {};
   bool fresh = false;
   bool install_pending = false;  // The log begins with a snapshot the engine does not hold yet.
-  Index replay_to = {};          // See LastSplit.
+  Index replay_to = {};          // See SplitMergeState.
 };
 
-// Which payloads a replica lets go of that are in memory only to be read again.
-struct LogEviction {
-  std::uint64_t age = 0;  // What is older than this, by LogMemory::age(),
-  bool for_followers =
-      false;  // and, if not this, what followers do not need that are close behind.
-};
-
-// For what is shown of all replicas of a store; a moment old.
-struct ReplicaLogHint {
-  std::size_t cached_bytes = 0;     // Payload in memory.
-  std::uint64_t ahead_entries = 0;  // Applied, and not on this disk yet.
-  bool poisoned = false;
-  bool impaired = false;
-};
-
-// What is left of one when it is removed.
+// What is left of a replica when it is removed.
 struct EndOfReplica {
   PeerId self = {};
   bool buried = false;  // Leaves a tombstone.
   Region last = {};
   std::vector<DataRange> ranges = {};
-};
-
-// Where a replica stands with damaged data, its own and those of its followers.
-struct Rebuild {
-  DataState data = DataState::kIntact;
-  bool is_damaged() const { return data != DataState::kIntact; }
-  bool is_asking = false;     // A timer repeats the RebuildQuery.
-  bool cannot_apply = false;  // An entry or a snapshot has met damage.
-  bool starts_over = false;   // With a log and data that are empty.
-  std::uint64_t number = 0;   // Of the last RebuildQuery.
-  PeerId spared = {};         // Who was last given a RebuildPermit,
-  Instant spared_until = {};  // and how long nobody else is.
-  Index spared_match = {};    // How far that peer's log reached then.
 };
 
 }  // namespace rutile::store

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -55,6 +56,18 @@ struct ReadRequest {
   void Refuse(RegionError error) { done(std::move(error), {}); }
 };
 
+// Client requests that a replica has admitted but not yet given to the Raft core.
+struct RequestBatch {
+  std::vector<WriteRequest> writes = {};
+  std::vector<ReadRequest> reads = {};
+
+  std::size_t size() const { return writes.size() + reads.size(); }
+  void Fail(const RegionError& error) {
+    for (WriteRequest& write : writes) write.done(error);
+    for (ReadRequest& read : reads) read.Refuse(error);
+  }
+};
+
 // Cuts the region at `keys`, in the form that borders have. The parts get ids from `first_id` on,
 // of which there are `ids`, all new. `done` runs on an executor of the store, once the parts are
 // applied on the leader.
@@ -65,12 +78,6 @@ struct SplitRequest {
   std::optional<RegionEpoch> epoch = {};
   PeerId peer = {};
   SplitDone done = {};
-};
-
-// Reads whose moment is known: in that generation, see GateState.
-struct ConfirmedReads {
-  std::uint64_t generation = 0;
-  std::vector<ReadRequest> reads = {};
 };
 
 // A change of the group's members. The parts that say what the client believed are as in

@@ -1,0 +1,103 @@
+#include "store/admin/group_members.h"
+
+#include <algorithm>
+#include <cstdint>
+#include <utility>
+
+#include "base/diagnostics/probe.h"
+#include "base/random.h"
+
+namespace rutile::store {
+
+GroupMembers::GroupMembers(Region region, PeerId self, const LogSlice& unapplied)
+    : region_id_(region.id),
+      self_(self),
+      region_(std::make_shared<const Region>(std::move(region))) {
+  addresses_.Learn(*region_);
+  addresses_.Learn(unapplied);
+}
+
+std::shared_ptr<const Region> GroupMembers::SetRegion(std::shared_ptr<const Region> region) {
+  addresses_.Learn(*region);
+  addresses_.Forget(*region);
+  return std::exchange(region_, std::move(region));
+}
+
+std::vector<Peer> GroupMembers::RemovedSince(const Region& before) const {
+  std::vector<Peer> removed;
+  for (const Peer& peer : before.peers) {
+    if (peer.id != self_ && region_->HasRemoved(peer.id)) removed.push_back(peer);
+  }
+  return removed;
+}
+
+NotLeader GroupMembers::NotLeaderIn(const Region& region, PeerId leader) const {
+  NotLeader error{.region = region_id_, .leader = {}};
+  if (!leader.IsZero() && leader != self_) {
+    if (const Peer* peer = region.FindPeer(leader)) error.leader = *peer;
+  }
+  return error;
+}
+
+bool GroupMembers::Accepts(const raft::Message& message) const {
+  // An uninitialized peer cannot replay a log from its start, since it lacks the first descriptor.
+  return !region_->IsWaiting() || message.type != raft::MessageType::kAppend ||
+         !message.slice.prev.index.IsZero();
+}
+
+bool GroupMembers::OnMessage(StoreId from, const raft::Message& message) {
+  if (from.IsZero()) return false;
+  addresses_.Learn(message.from, from);
+  if (message.type == raft::MessageType::kAppend) addresses_.Learn(message.slice);
+  if (!region_->HasRemoved(message.from)) return false;
+  switch (message.type) {
+    case raft::MessageType::kPreVote:
+    case raft::MessageType::kVote:
+    case raft::MessageType::kAppend:
+    case raft::MessageType::kHeartbeat:
+    case raft::MessageType::kReadIndex:
+      RUTILE_SOMETIMES(true, "store: a removed peer that does not know is told");
+      return true;
+    default: return false;
+  }
+}
+
+bool GroupMembers::OnRemoteRegion(const Region& remote, const raft::Raft& raft) {
+  RUTILE_SOMETIMES(remote.IsAbsorbed(), "store: a source that was left behind goes");
+  // The change that adds this peer may never commit, or may be about to. An empty peer can go in
+  // either case: its votes are not counted (see PlanChange), and the next message recreates it.
+  const bool is_empty =
+      region_->IsWaiting() && raft.tail().last() == LogId{} && !raft.hard_state().impaired_until;
+  const bool is_unknown = is_empty && remote.FindPeer(self_) == nullptr;
+  if (!remote.HasRemoved(self_) && !is_unknown) {
+    addresses_.Learn(remote);
+    return false;
+  }
+  RUTILE_SOMETIMES(!remote.HasRemoved(self_), "store: a replica was created for nothing");
+  RUTILE_SOMETIMES(region_->IsWaiting(), "store: a peer is removed before it has any data");
+  RUTILE_SOMETIMES(raft.poisoned(), "store: a poisoned replica hears that it was removed");
+  return true;
+}
+
+bool GroupMembers::IsDown(PeerId peer, const NodeBeat& beat) const {
+  const std::optional<Peer> found = addresses_.Find(peer);
+  return !found || !beat.IsLive(found->store);
+}
+
+bool GroupMembers::AreAllUp(const NodeBeat& beat) const {
+  return std::ranges::all_of(region_->peers, [&](const Peer& peer) {
+    return peer.id == self_ || beat.IsLive(peer.store);
+  });
+}
+
+bool GroupMembers::IsSuccessor(const NodeBeat& beat) const {
+  const auto rank = [&](const Peer& peer) -> std::uint64_t {
+    if (peer.role != PeerRole::kVoter) return 0;
+    if (peer.id != self_ && !beat.IsLive(peer.store)) return 0;
+    return SeededRandom(peer.id.value()).Next();
+  };
+  const auto first = std::ranges::max_element(region_->peers, {}, rank);
+  return first != region_->peers.end() && first->id == self_;
+}
+
+}  // namespace rutile::store

@@ -1,0 +1,75 @@
+#pragma once
+
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "base/ids.h"
+#include "base/log_slice.h"
+#include "raft/raft.h"
+#include "store/liveness/store_heartbeat.h"
+#include "store/region/peer_addresses.h"
+#include "store/region/region.h"
+#include "store/region/region_error.h"
+
+namespace rutile::store {
+
+// What one replica knows about its Raft group: its own identity, the applied region descriptor and
+// the store of each peer.
+//
+// The descriptor lags behind the Raft configuration, which takes effect when it is appended. So
+// addresses are also learned from log entries and from the senders of messages.
+//
+// Not thread-safe: owned by Replica and used on its executor. Only region_id(), self() and
+// NotLeaderIn() may be called from any thread.
+class GroupMembers {
+ public:
+  // `unapplied` are the log entries after the position at which `region` was applied.
+  GroupMembers(Region region, PeerId self, const LogSlice& unapplied);
+
+  RegionId region_id() const { return region_id_; }
+  PeerId self() const { return self_; }
+  const Region& region() const { return *region_; }
+  const std::shared_ptr<const Region>& shared_region() const { return region_; }
+  // Switches to a newly applied descriptor, and returns the previous one.
+  std::shared_ptr<const Region> SetRegion(std::shared_ptr<const Region> region);
+  // Returns the other peers of the older descriptor `before` that have been removed since.
+  std::vector<Peer> RemovedSince(const Region& before) const;
+
+  // --- Addresses.
+
+  void Learn(const Peer& peer) { addresses_.Learn(peer.id, peer.store); }
+  std::optional<Peer> Find(PeerId peer) const { return addresses_.Find(peer); }
+  std::vector<StoreId> Stores() const { return addresses_.Stores(); }
+  // Both return the error for a client, which names `leader` if that is another known member.
+  NotLeader NotLeaderError(PeerId leader) const { return NotLeaderIn(*region_, leader); }
+  NotLeader NotLeaderIn(const Region& region, PeerId leader) const;
+
+  // --- Messages.
+
+  // Returns whether the Raft core may be given `message`.
+  bool Accepts(const raft::Message& message) const;
+  // Learns addresses from a message that came from the store `from`, which is zero for a local one.
+  // Returns true if the sender has been removed but still acts as a member, and must be told.
+  bool OnMessage(StoreId from, const raft::Message& message);
+  // Takes a descriptor that another store has applied. Returns true if it shows that this replica
+  // is not needed, and otherwise learns its addresses.
+  bool OnRemoteRegion(const Region& remote, const raft::Raft& raft);
+
+  // --- Liveness.
+
+  // Returns true also if the peer's store is unknown.
+  bool IsDown(PeerId peer, const NodeBeat& beat) const;
+  bool AreAllUp(const NodeBeat& beat) const;
+  // Returns whether this peer should campaign first when a leader is needed. All peers that see the
+  // same live stores choose the same voter, and the choice varies from region to region.
+  bool IsSuccessor(const NodeBeat& beat) const;
+
+ private:
+  const RegionId region_id_;
+  const PeerId self_;
+  std::shared_ptr<const Region> region_;  // Never null. Readers on other threads share it.
+  PeerAddresses addresses_;               // It contains at least the peers of `region_`.
+};
+
+}  // namespace rutile::store

@@ -1,0 +1,63 @@
+#include "store/log/log_compactor.h"
+
+#include <algorithm>
+
+#include "base/diagnostics/probe.h"
+
+namespace rutile::store {
+namespace {
+
+// With this limit, a follower accepts entries only when it has persisted and applied all earlier
+// ones. So it always makes progress, one batch at a time.
+constexpr std::size_t kThrottledBacklogBytes = 1;
+
+}  // namespace
+
+void LogCompactor::OnFlushed(std::uint64_t durable_sequence) {
+  while (!unflushed_.empty() && unflushed_.front().first <= durable_sequence) {
+    flushed_ = std::max(flushed_, unflushed_.front().second);
+    unflushed_.pop_front();
+  }
+}
+
+Index LogCompactor::Target(const raft::Raft& raft, std::uint64_t kept_entries) const {
+  const raft::LogTail& tail = raft.tail();
+  const std::uint64_t last = tail.last().index.value();
+  Index keep_from(last - std::min(last, kept_entries));
+  if (raft.is_leader()) keep_from = std::max(keep_from, raft.LowestMatch());
+  return std::min({flushed_, keep_from, tail.durable(), tail.applied()});
+}
+
+void LogCompactor::Evict(std::size_t keep_bytes, raft::Raft& raft, LogMemory& memory) {
+  memory.NoteEvicted(raft.Evict(keep_bytes));
+  OnLogChanged(raft.tail(), memory);
+}
+
+std::optional<std::size_t> LogCompactor::BytesToKeep(const LogEviction& eviction,
+                                                     const raft::Raft& raft) const {
+  const raft::LogTail& tail = raft.tail();
+  // The apply queue shares the entries that are not applied yet, so evicting those frees nothing.
+  Index to = std::min({tail.applied(), tail.durable(), ages_.OlderThan(eviction.age)});
+  if (!eviction.for_followers) {
+    for (const raft::PeerStatus& peer : raft.Peers()) {
+      if (peer.state == "replicate") to = std::min(to, peer.match);
+    }
+  }
+  if (to < tail.first_resident()) return std::nullopt;
+  RUTILE_SOMETIMES(eviction.for_followers && raft.is_leader(),
+                   "store: entries that followers need are evicted for want of memory");
+  return tail.BytesBetween(to, tail.last().index);
+}
+
+std::optional<raft::Limits> LogCompactor::UpdateThrottle(bool is_memory_scarce,
+                                                         const raft::Raft& raft,
+                                                         const ReplicaOptions& options) {
+  const bool throttle = is_memory_scarce && !raft.is_leader();
+  if (std::exchange(is_throttled_, throttle) == throttle) return std::nullopt;
+  RUTILE_SOMETIMES(throttle, "store: a follower takes less for want of memory");
+  raft::Limits limits = raft.limits();
+  limits.max_backlog_bytes = throttle ? kThrottledBacklogBytes : options.max_backlog_bytes;
+  return limits;
+}
+
+}  // namespace rutile::store

@@ -1,0 +1,70 @@
+#pragma once
+
+#include <atomic>
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+
+#include "base/ids.h"
+#include "raft/raft.h"
+#include "store/liveness/lease_promise.h"
+#include "store/read/read_delegate.h"
+#include "store/region/region.h"
+
+namespace rutile::store {
+
+// One replica's share of the store's log metrics. The values may be slightly stale.
+struct ReplicaLogHint {
+  std::size_t cached_bytes = 0;     // The payload bytes in the entry cache.
+  std::uint64_t ahead_entries = 0;  // The entries that are applied but not yet durable here.
+  bool poisoned = false;
+  bool impaired = false;
+};
+
+// The view of a replica that other threads may read without going through its executor.
+//
+// The replica derives it from the Raft core after every step. The read gate is exact, because lease
+// reads depend on it, and this class decides when it is open. The other values are relaxed atomics.
+//
+// The mutators run on the replica's executor. The accessors are safe from any thread.
+class PublishedState {
+ public:
+  // What the read gate depends on besides the Raft core and the region.
+  struct Conditions {
+    std::uint64_t generation = 0;  // See GateState::generation.
+    bool is_stopped = false;
+    bool is_installing = false;       // The engine may hold a part of a snapshot.
+    bool is_splitting = false;        // A split is committed but not applied.
+    bool has_follower_reads = false;  // Followers have been given a read index in this term.
+  };
+
+  PublishedState(const raft::Raft& raft, std::shared_ptr<const Region> region);
+
+  // Must be called before sending any message that could let another peer lead. `backing`, if not
+  // null, extends the core's lease.
+  void PublishGate(const raft::Raft& raft, const std::shared_ptr<const Region>& region,
+                   const Conditions& conditions, const std::shared_ptr<const Backing>& backing);
+  void PublishCommitted(const raft::LogTail& tail);
+  void PublishLogSizes(const raft::LogTail& tail);  // See ReplicaLogHint.
+  void MarkPoisoned() { poisoned_.store(true, std::memory_order_relaxed); }
+  // Returns true, once, when a replica that started impaired has regained its lost entries.
+  bool ClearImpaired(const raft::HardState& state);
+
+  // --- Any thread.
+
+  const ReadGate& gate() const { return gate_; }
+  Index committed() const { return Index(committed_.load(std::memory_order_relaxed)); }
+  ReplicaLogHint log_hint() const;
+  std::atomic<std::uint64_t>& requests() { return requests_; }  // See Store::TakeRequests().
+
+ private:
+  std::atomic<std::size_t> cached_bytes_ = 0;
+  std::atomic<std::uint64_t> ahead_entries_ = 0;
+  std::atomic<std::uint64_t> committed_;
+  std::atomic<bool> poisoned_ = false;
+  std::atomic<bool> impaired_;  // It only changes from true to false. See raft::HardState.
+  ReadGate gate_;
+  std::atomic<std::uint64_t> requests_ = 0;
+};
+
+}  // namespace rutile::store

@@ -1,0 +1,369 @@
+// What changes or ends a replica: membership changes, splits, merges, re-replication and teardown.
+
+#include <utility>
+
+#include "base/diagnostics/probe.h"
+#include "store/admin/member_change.h"
+#include "store/repair/log_repair.h"
+#include "store/replica/replica.h"
+
+namespace rutile::store {
+namespace {
+
+constexpr Duration kRemovalNoticeInterval = Seconds(1);
+constexpr Duration kDeferredSnapshotInterval = Milliseconds(5);
+constexpr Duration kMakeRoomInterval = Milliseconds(2);
+constexpr Duration kRebuildQueryInterval = Seconds(1);
+
+WriteDone AnswerMemberChange(ChangeDone done) {
+  return [done = std::move(done)](WriteOutcome outcome) mutable {
+    if (auto* error = std::get_if<RegionError>(&outcome)) return done(std::move(*error));
+    done(Status());
+  };
+}
+
+// A split applies only to the epoch that it was proposed in, so its `regions` are known in advance.
+// The answer goes through the replica's executor, so that the store learns of them first.
+WriteDone AnswerSplit(std::vector<Region> regions, SplitDone done, Executor& executor) {
+  return [&executor, regions = std::move(regions),
+          done = std::move(done)](WriteOutcome outcome) mutable {
+    executor.Post([regions = std::move(regions), done = std::move(done),
+                   outcome = std::move(outcome)]() mutable {
+      if (auto* error = std::get_if<RegionError>(&outcome)) return done(std::move(*error));
+      done(std::move(regions));
+    });
+  };
+}
+
+}  // namespace
+
+// --- Leadership and unsafe recovery.
+
+void Replica::TransferLeadership(PeerId to) {
+  parts_.executor.Post(WhileAlive([this, to] {
+    if (!teardown_.is_stopped()) Handle(raft_.TransferLeadership(parts_.clock.Now(), to));
+  }));
+}
+
+// Skipping the pre-vote is safe, because no peer of a new region has promised a lease.
+void Replica::LeadAtOnce(bool only_in_turn) {
+  parts_.executor.Post(WhileAlive([this, only_in_turn] {
+    if (only_in_turn && !members_.IsSuccessor(parts_.beat)) return;
+    const bool is_new = raft_.tail().last() == kFirstOfGroup && raft_.leader().IsZero() &&
+                        raft_.hard_state().vote.IsZero();
+    if (is_new && !teardown_.is_stopped()) Handle(raft_.Campaign(parts_.clock.Now()));
+  }));
+}
+
+void Replica::TakeOver(std::vector<std::string> first_commands, UniqueFunction<void(Status)> done) {
+  parts_.executor.Post(
+      WhileAlive([this, commands = std::move(first_commands), done = std::move(done)]() mutable {
+        const std::string name = "region " + ToString(region_id());
+        if (teardown_.is_stopped() || region().IsWaiting()) {
+          return done(Status(Code::kFailedPrecondition, name + " has no data here"));
+        }
+        std::vector<Bytes> entries;
+        entries.reserve(commands.size());
+        for (std::string& command : commands) entries.emplace_back(std::move(command));
+        const Term before = raft_.term();
+        const LogId last = raft_.tail().last();
+        Handle(raft_.TakeOver(parts_.clock.Now(), std::move(entries)));
+        if (raft_.term() == before) {
+          return done(Status(Code::kFailedPrecondition,
+                             name + " has a leader, peer " + ToString(raft_.leader())));
+        }
+        RUTILE_LOG(parts_.logger, kWarn, "a region goes on without its majority, by order",
+                   {"region", ToString(region_id())}, {"last", ToString(last)},
+                   {"without", ToString(raft_.configuration())});
+        done({});
+      }));
+}
+
+void Replica::ForceCommit() {
+  parts_.executor.Post(WhileAlive([this] {
+    if (teardown_.is_stopped() || region().IsWaiting()) return;
+    // A replica that applied its own removal would destroy the data that are to be saved.
+    if (!raft_.configuration().IsMember(self())) return;
+    Handle(raft_.ForceCommit(parts_.clock.Now()));
+  }));
+}
+
+// --- Membership changes.
+
+void Replica::ChangeMembers(ChangeRequest request) {
+  parts_.executor.Post(WhileAlive([this, request = std::move(request)]() mutable {
+    SyncLiveness();
+    std::optional<RegionError> error = CheckRequest(request.epoch, request.peer);
+    if (!error && !raft_.is_leader()) error = members_.NotLeaderError(raft_.leader());
+    if (error) return request.done(*std::move(error));
+    Result<raft::ConfigurationChange> change = PlanChange(region(), request.steps, ViewOf(raft_));
+    if (!change.ok()) return request.done(change.status());
+    if (split_merge_.MayBeFrozen(raft_)) {
+      return request.done(Status(
+          Code::kUnavailable, "region " + ToString(region_id()) + " has entries to apply first"));
+    }
+    auto [proposed, effects] = raft_.ProposeChange(parts_.clock.Now(), change.value());
+    if (!proposed.ok()) {
+      RUTILE_SOMETIMES(proposed.status().code() == Code::kUnavailable,
+                       "store: a change of members has to wait for the last one");
+      return request.done(proposed.status());
+    }
+    for (const MemberStep& step : request.steps) members_.Learn(step.peer);
+    RUTILE_LOG(parts_.logger, kInfo, "a change of members is proposed",
+               {"region", ToString(region_id())}, {"at", ToString(proposed.value().id)},
+               {"now", ToString(raft_.configuration())});
+    proposals_.Push({.id = proposed.value().id,
+                     .done = AnswerMemberChange(std::move(request.done)),
+                     .since = parts_.clock.Now()});
+    Handle(std::move(effects));
+  }));
+}
+
+// A removed peer does not receive the entry that removes it. It would ask when its leader falls
+// silent, but a hibernating peer expects silence.
+void Replica::NotifyRemoved(const Region& before, int times) {
+  const std::vector<Peer> removed = members_.RemovedSince(before);
+  for (const Peer& peer : removed) host_.SendNews(peer.store, peer.id, region());
+  if (removed.empty() || times == 1) return;
+  parts_.executor.PostAfter(kRemovalNoticeInterval, WhileAlive([this, before, times] {
+                              if (!teardown_.is_stopped()) NotifyRemoved(before, times - 1);
+                            }));
+}
+
+void Replica::OnNews(Region region) {
+  parts_.executor.Post(WhileAlive([this, remote = std::move(region)] {
+    teardown_.OnRemoteRegion(remote);
+    if (teardown_.is_stopped()) return;
+    // A merge source stays while the target on this store may still need its data.
+    const Rare<Freeze>& frozen = members_.region().frozen;
+    if (remote.IsAbsorbed() && frozen && host_.AwaitsSource(*frozen)) return;
+    if (members_.OnRemoteRegion(remote, raft_)) BeginRetirement();
+  }));
+}
+
+// --- Splits. SplitMergeState describes their stages.
+
+void Replica::Split(SplitRequest request) {
+  parts_.executor.Post(WhileAlive([this, request = std::move(request)]() mutable {
+    std::optional<RegionError> error = CheckRequest(request.epoch, request.peer);
+    if (!error && !raft_.is_leader()) error = members_.NotLeaderError(raft_.leader());
+    if (error) return request.done(*std::move(error));
+    Result<SplitCommand> split = PlanSplit(region(), request.keys, request.first_id);
+    if (!split.ok()) return request.done(split.status());
+    const Instant now = parts_.clock.Now();
+    if (Status status = split_merge_.CheckSplit(region(), raft_, now); !status.ok()) {
+      return request.done(status);
+    }
+    if (request.ids < IdsForSplit(region(), request.keys.size())) {
+      return request.done(Status(Code::kUnavailable, "the region has more members by now"));
+    }
+    std::vector<Bytes> payloads;
+    payloads.emplace_back(EncodeSplit(split.value()));
+    if (payloads.front().size() > options_.max_entry_bytes) {
+      return request.done(RegionError(RaftEntryTooLarge{.region = region_id(),
+                                                        .entry_bytes = payloads.front().size(),
+                                                        .limit_bytes = options_.max_entry_bytes}));
+    }
+    auto [outcome, effects] = raft_.Propose(now, std::move(payloads));
+    const auto* proposed = std::get_if<raft::Proposed>(&outcome);
+    if (proposed == nullptr) {
+      return request.done(RegionError(members_.NotLeaderError(raft_.leader())));
+    }
+    split_merge_.OnSplitProposed(proposed->id, now);
+    RUTILE_LOG(parts_.logger, kInfo, "a region is split", {"region", ToString(region_id())},
+               {"at", ToString(proposed->id)}, {"parts", std::to_string(request.keys.size() + 1)});
+    WriteDone done =
+        AnswerSplit(PartsOf(region(), split.value()), std::move(request.done), parts_.executor);
+    proposals_.Push({.id = proposed->id, .done = std::move(done), .since = now});
+    Handle(std::move(effects));
+  }));
+}
+
+void Replica::ReportRegion() {
+  const RegionUpdate update = split_merge_.TakeReport(raft_.tail(), teardown_.is_stopped());
+  if (update.empty()) return;
+  const bool leads = raft_.is_leader() && !teardown_.is_stopped();
+  host_.OnRegionApplied(*update.region, update.children, leads);
+  if (update.children.empty()) return;
+  RUTILE_SOMETIMES(!leads, "store: a follower splits its region");
+  split_merge_.OnChildrenStarted(parts_.engine.WrittenSequence());
+  // A heartbeat tells the followers that the split is committed, so they can vote in the children.
+  if (leads) return Handle(raft_.Beat(parts_.clock.Now()));
+  split_merge_.RememberLeaderless(update.children, parts_.clock.Now());
+}
+
+bool Replica::DeferSnapshot(StoreId from, raft::Message& message) {
+  const bool awaits_apply = split_merge_.MayHaveUnappliedSplit(raft_, rebuild_.is_apply_stuck());
+  if (!awaits_apply && !split_merge_.HasUnflushedSplit(parts_.engine.DurableSequence())) {
+    return false;
+  }
+  auto retry = [this, from, deferred = std::move(message)]() mutable {
+    OnMessage(from, std::move(deferred));
+  };
+  if (awaits_apply) {
+    parts_.executor.PostAfter(kDeferredSnapshotInterval, WhileAlive(std::move(retry)));
+  } else {
+    parts_.background.Post(WhileAlive([this, retry = std::move(retry)]() mutable {
+      if (Status status = parts_.engine.Flush(); !status.ok()) return host_.OnFailure(status);
+      retry();
+    }));
+  }
+  return true;
+}
+
+// --- Merges. The two replicas may run on different executors, so the target waits before it
+// commits the merge until the source has stopped. See docs/design/merge.md.
+
+void Replica::MakeRoom(Growth growth) {
+  // An earlier descriptor that reached the store afterwards would take the keys away again.
+  if (teardown_.is_stopped()) ReportRegion();
+  const bool has_unreported = inbox_.HasRegionUpdate() || !split_merge_.unreported().empty();
+  const Room room = has_unreported ? Room::kNotYet : host_.MakeRoom(growth);
+  if (room != Room::kNotYet) return apply_.OnRoom(room);
+  parts_.executor.PostAfter(kMakeRoomInterval,
+                            WhileAlive([this, growth = std::move(growth)] { MakeRoom(growth); }));
+}
+
+Room Replica::Yield(const Freeze& freeze) {
+  parts_.executor.Post(WhileAlive([this, freeze] {
+    if (teardown_.AcceptMerge(region(), freeze)) Stop(Teardown::Disposal::kMerge);
+  }));
+  return teardown_.merge_result();
+}
+
+// --- Re-replication. RebuildState describes the protocol.
+
+void Replica::OnDamage(DataState state) {
+  parts_.executor.Post(WhileAlive([this, state] { SetDataState(state); }));
+}
+
+void Replica::OnApplyDamage(const Status& status, bool is_stuck) {
+  RUTILE_LOG(parts_.logger, kError,
+             is_stuck ? "the replica cannot go on, since its data are damaged"
+                      : "a command is given up, since it concerns damaged data",
+             {"region", ToString(region_id())}, {"peer", ToString(self())},
+             {"error", status.ToString()});
+  if (!is_stuck) return;
+  // A sole replica has no peer to get its data from.
+  if (gate().region->peers.size() == 1) return host_.OnFailure(status);
+  parts_.executor.Post(WhileAlive([this] {
+    rebuild_.OnApplyStuck();
+    if (!rebuild_.is_damaged()) SetDataState(DataState::kDamaged);
+    host_.OnStuck(region_id());
+  }));
+}
+
+void Replica::SetDataState(DataState state) {
+  if (teardown_.is_stopped() || !rebuild_.SetDataState(state)) return;
+  UpdatePriority();
+  if (rebuild_.has_query_timer()) return SendRebuildQuery();
+  RepeatRebuildQuery();
+}
+
+bool Replica::MayRebuild() const {
+  return !teardown_.is_stopped() && !raft_.is_leader() &&
+         !split_merge_.MustReplay(raft_, rebuild_.is_apply_stuck()) &&
+         rebuild_.CanDiscardData(region(), is_installing());
+}
+
+void Replica::RepeatRebuildQuery() {
+  if (!rebuild_.RenewQueryTimer(teardown_.is_stopped())) return;
+  parts_.executor.PostAfter(kRebuildQueryInterval, WhileAlive([this] { RepeatRebuildQuery(); }));
+  SendRebuildQuery();
+}
+
+void Replica::SendRebuildQuery() {
+  const std::optional<Peer> leader = members_.Find(raft_.leader());
+  if (!leader || raft_.is_leader()) return;
+  if (const std::optional<std::uint64_t> number = rebuild_.NextQuery(MayRebuild(), random_)) {
+    host_.Send(leader->store,
+               Encode(RebuildQuery{.region = region_id(), .peer = self(), .number = *number}));
+  }
+}
+
+void Replica::OnRebuildQuery(StoreId from, const RebuildQuery& query) {
+  parts_.executor.Post(WhileAlive([this, from, query] {
+    if (teardown_.is_stopped() || !raft_.is_leader()) return;
+    if (!rebuild_.Permit(query, region(), ViewOf(raft_), parts_.beat, parts_.clock.Now())) return;
+    host_.Send(from, Encode(RebuildPermit{
+                         .region = region_id(), .peer = query.peer, .number = query.number}));
+  }));
+}
+
+void Replica::OnRebuildPermit(const RebuildPermit& permit) {
+  parts_.executor.Post(WhileAlive([this, permit] {
+    if (!MayRebuild() || !rebuild_.AnswersLastQuery(permit)) return;
+    RUTILE_SOMETIMES(true, "store: a damaged replica starts over");
+    RUTILE_LOG(parts_.logger, kWarn, "the replica's data are damaged: it gets them anew",
+               {"region", ToString(region_id())}, {"peer", ToString(self())},
+               {"last", ToString(raft_.tail().last())});
+    parts_.beat.Withdraw();  // The new replica will not know of this one's lease promise.
+    Stop(Teardown::Disposal::kRebuild);
+  }));
+}
+
+// --- Teardown.
+
+void Replica::Retire() {
+  parts_.executor.Post(WhileAlive([this] {
+    teardown_.MarkRemoved();
+    BeginRetirement();
+  }));
+}
+
+// FlushApplied() calls this again until the replica has stopped.
+void Replica::BeginRetirement() {
+  if (teardown_.is_stopped()) return;
+  // A committed entry may be a split, and no other store may have the data of the child region.
+  if (teardown_.BeginRetiring() && !region().IsWaiting()) {
+    split_merge_.RequireReplay(raft_.tail().committed());
+  }
+  if (split_merge_.MustReplay(raft_, rebuild_.is_apply_stuck())) return;
+  RUTILE_LOG(parts_.logger, kInfo, "a replica is not needed here any more",
+             {"region", ToString(region_id())}, {"peer", ToString(self())});
+  Stop(Teardown::Disposal::kDestroy);
+}
+
+void Replica::Stop(Teardown::Disposal disposal) {
+  teardown_.Stop(disposal);
+  RUTILE_SOMETIMES(raft_.tail().applying() > raft_.tail().applied(),
+                   "store: a replica is retired while entries are being applied");
+  RUTILE_SOMETIMES(is_installing(),
+                   "store: a replica is retired while a snapshot is being installed");
+  // A confirmed read that has not taken its engine snapshot yet must ask again, and then fails.
+  reads_.Invalidate();
+  PublishGate();
+
+  proposals_.Abandon("the replica was removed from this store");
+  const RegionError gone = RegionNotFound{region_id()};
+  // The task that would take these requests may be delayed until the replica no longer exists.
+  inbox_.Close().Fail(gone);
+  parked_.TakeAll().Fail(gone);
+  reads_.FailAll(gone);
+
+  host_.OnReplicaStopped(*this);
+  apply_.PushStop([this](const Region& applied) {
+    parts_.executor.Post(WhileAlive([this, applied] {
+      teardown_.OnApplyStopped(applied);
+      MaybeFinishTeardown();
+    }));
+  });
+}
+
+void Replica::MaybeFinishTeardown() {
+  if (!teardown_.CanFinish() || !inbox_.DrainLogWrites()) return;
+  teardown_.Finish();
+  split_merge_.AddUpdate(inbox_.TakeRegionUpdate());
+  ReportRegion();
+  const Region& applied = teardown_.applied_region();
+  switch (teardown_.Dispose(rebuild_.is_apply_stuck())) {
+    case Teardown::Disposal::kMerge: return;  // The target learns of it through Yield().
+    case Teardown::Disposal::kRebuild:
+      return host_.OnStartsOver(applied, self(),
+                                WithoutLog(raft_.hard_state(), raft_.tail().last()));
+    case Teardown::Disposal::kDestroy:
+      return host_.OnRetired(self(), applied, teardown_.newest_region(), teardown_.is_removed());
+  }
+}
+
+}  // namespace rutile::store
