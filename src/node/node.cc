@@ -10,6 +10,7 @@
 #include "node/status_json.h"
 #include "placement/keyspace/keyspace_gc.h"
 #include "store/disk/disk_monitor.h"
+#include "store/replica/replica.h"
 
 namespace rutile::node {
 

@@ -15,6 +15,13 @@ rutile_library(store
     disk/disk_guard.cc
     disk/disk_monitor.cc
     disk/stall_detector.cc
+    lifecycle/membership_exchange.cc
+    lifecycle/replica_creator.cc
+    lifecycle/replica_destroyer.cc
+    lifecycle/replica_registry.cc
+    lifecycle/replica_runtime.cc
+    lifecycle/startup_recovery.cc
+    lifecycle/uninitialized_peers.cc
     liveness/election_priority.cc
     liveness/hibernation.cc
     liveness/lease_guard.cc
@@ -23,9 +30,11 @@ rutile_library(store
     liveness/store_heartbeat.cc
     load_samples.cc
     log/log_compactor.cc
+    log/log_eviction.cc
     log/log_memory.cc
     log/log_metrics.cc
     peer_message.cc
+    read/local_reader.cc
     read/long_reads.cc
     read/read_admission.cc
     read/read_queue.cc
@@ -52,17 +61,11 @@ rutile_library(store
     replica/ticker.cc
     snapshot/snapshot_file.cc
     snapshot/snapshot_install.cc
+    snapshot/snapshot_manager.cc
     snapshot/snapshot_receiver.cc
     snapshot/snapshot_sender.cc
     store.cc
-    store_lifecycle.cc
-    store_memory.cc
-    store_merge.cc
-    store_reads.cc
-    store_rebuild.cc
-    store_recovery.cc
-    store_split.cc
-    store_uninitialized_peers.cc
+    watcher_list.cc
   DEPS base codec codec_crc32c env raft wal engine)
 
 # With the keys' state machine, since regions need one.
@@ -80,6 +83,13 @@ rutile_test(store
     codec_test.cc
     disk/disk_guard_test.cc
     disk/stall_detector_test.cc
+    lifecycle/membership_exchange_test.cc
+    lifecycle/replica_creator_test.cc
+    lifecycle/replica_destroyer_test.cc
+    lifecycle/replica_registry_test.cc
+    lifecycle/replica_runtime_test.cc
+    lifecycle/startup_recovery_test.cc
+    lifecycle/uninitialized_peers_test.cc
     liveness/election_priority_test.cc
     liveness/hibernation_store_test.cc
     liveness/hibernation_test.cc
@@ -88,8 +98,10 @@ rutile_test(store
     liveness/store_heartbeat_test.cc
     log/late_log_test.cc
     log/log_compactor_test.cc
+    log/log_eviction_test.cc
     log/log_memory_test.cc
     log/log_pressure_test.cc
+    read/local_reader_test.cc
     read/long_reads_test.cc
     read/read_queue_test.cc
     region/region_map_test.cc
@@ -105,6 +117,8 @@ rutile_test(store
     replica/teardown_test.cc
     replica/ticker_test.cc
     snapshot/slow_snapshot_test.cc
+    snapshot/snapshot_manager_test.cc
     snapshot/snapshot_test.cc
+    watcher_list_test.cc
   DEPS store kv engine_testing)
 set_tests_properties(store PROPERTIES COST 90)

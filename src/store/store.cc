@@ -2,21 +2,30 @@
 
 #include <algorithm>
 #include <utility>
+#include <variant>
 
 #include "base/diagnostics/buggify.h"
 #include "base/diagnostics/probe.h"
 #include "base/exceptions.h"
 #include "store/disk/disk_monitor.h"
+#include "store/lifecycle/membership_exchange.h"
+#include "store/lifecycle/replica_creator.h"
+#include "store/lifecycle/replica_destroyer.h"
+#include "store/lifecycle/replica_registry.h"
+#include "store/lifecycle/replica_runtime.h"
+#include "store/lifecycle/startup_recovery.h"
+#include "store/log/log_eviction.h"
+#include "store/read/local_reader.h"
+#include "store/repair/damage_repair.h"
 #include "store/repair/unsafe_recovery.h"
+#include "store/replica/replica.h"
+#include "store/snapshot/snapshot_manager.h"
+#include "store/watcher_list.h"
 
 namespace rutile::store {
 namespace {
 
 constexpr int kBeatsATimeout = 6;
-// Enough for some elections, and to ask whether the replica is a member still.
-constexpr int kTimeoutsATurn = 4;
-// Of a store with few regions nobody waits for the first tick.
-constexpr std::size_t kStartAtOnce = 256;
 constexpr Duration kMaintainEvery = Seconds(5);
 
 // Not once it was removed from the cluster.
@@ -39,7 +48,15 @@ bool HasRoom(const DiskGuard& disk, const Command& command, const RequestHeader&
          (level == DiskGuard::Level::kAlmostFull && header.uses_reserve);
 }
 
+// Returns an error if the request is addressed to another store than `self`.
+std::optional<RegionError> CheckStore(const RequestHeader& header, StoreId self) {
+  if (header.store == StoreId() || header.store == self) return std::nullopt;
+  return StoreNotMatch{.requested = header.store, .actual = self};
+}
+
 }  // namespace
+
+// --- Startup and shutdown.
 
 Store::Store(Options options, Parts parts, std::unique_ptr<wal::LogStreams> logs, Observer observer)
     : options_(std::move(options)),
@@ -47,59 +64,78 @@ Store::Store(Options options, Parts parts, std::unique_ptr<wal::LogStreams> logs
       observer_(std::move(observer)),
       logs_(std::move(logs)),
       disk_(options_.replica.disk_reserve_bytes),
-      log_memory_(options_.replica.log_memory_bytes),
-      long_reads_(parts_.clock, *parts_.executors.reads, options_.long_reads) {
-  for (Executor* executor : parts_.executors.queries) {
-    queries_.push_back(std::make_unique<LongReads>(parts_.clock, *executor, options_.queries));
-  }
-  const auto borders = std::make_shared<RegionBorders>();
-  region_map_ = RegionMap(borders);
-  parts_.engine.SetBorders(borders);
-  log_memory_.SetOnPressure(
-      [this] { parts_.executors.regions[0]->Post([this] { RelieveLogMemory(); }); });
+      log_memory_(options_.replica.log_memory_bytes) {
+  auto boundaries = std::make_shared<RegionBorders>();
+  parts_.engine.SetBorders(boundaries);
+  const auto evict = [this](std::uint64_t age, bool for_followers) {
+    registry_->ForEach([=](const std::shared_ptr<Replica>& replica) {
+      if (replica->log_hint().cached_bytes > 0) {
+        replica->EvictLog({.age = age, .for_followers = for_followers});
+      }
+    });
+  };
+  EvictLogsUnderPressure(log_memory_, parts_.executors.regions, evict);
   logs_->Start(
       parts_.executors.log, parts_.clock, options_.log_writer,
       [this](const Status& status) { OnFailure(status); }, observer_.on_log_batch);
-  disk_monitor_ = std::make_unique<DiskMonitor>(options_.replica, parts_, *logs_, disk_, [this] {
-    MutexLock lock(mutex_);
-    RouseReplicas();
-  });
-  beat_ = std::make_unique<NodeBeat>(
+  disk_monitor_ = std::make_unique<DiskMonitor>(options_.replica, parts_, *logs_, disk_,
+                                                [this] { registry_->WakeAll(); });
+  const auto on_liveness = [this](StoreId store, bool live) {
+    RUTILE_LOG(parts_.logger, kInfo, live ? "another store lives" : "another store is silent",
+               {"store", ToString(store)});
+    registry_->WakeAll();
+  };
+  heartbeat_ = std::make_unique<NodeBeat>(
       NodeBeat::Options{.interval = options_.replica.vote_refusal / kBeatsATimeout,
                         .timeout = options_.replica.vote_refusal},
       NodeBeat::Parts{.clock = parts_.clock,
                       .executors = parts_.executors.regions,
                       .send =
                           [this](StoreId to, const Beat& beat) {
-                            if (beat_->IsLive(to) || MayReturn(observer_, to))
+                            if (heartbeat_->IsLive(to) || MayReturn(observer_, to))
                               Send(to, Encode(beat));
                           },
-                      .on_change = [this](StoreId store, bool live) { OnLiveness(store, live); },
+                      .on_change = on_liveness,
                       .may_support = options_.has_node_leases},
       parts_.random.Next());
-  for (Executor* executor : parts_.executors.regions) {
-    const Ticker::Options ticks{.tick = options_.replica.tick,
-                                .turn_ticks = kTimeoutsATurn * options_.replica.election_ticks};
-    tickers_.push_back(std::make_unique<Ticker>(ticks, *executor));
-  }
-  for (Executor* executor : parts_.executors.apply) {
-    apply_groups_.push_back(std::make_unique<ApplyGroup>(parts_.engine, *executor));
-  }
-  sender_ = std::make_unique<SnapshotSender>(
-      options_.replica, parts_.engine, parts_.clock, *parts_.executors.background,
-      parts_.random.Next() >> 1,
-      [this](StoreId to, std::string message) {
-        parts_.transport.SendBulk(to, std::move(message));
-      },
-      [this](RegionId region, PeerId to, LogId id, bool sent) {
-        if (const auto replica = Find(region)) replica->OnSnapshotSent(to, id, sent);
-      });
-  receiver_ = std::make_unique<SnapshotReceiver>(
-      options_.replica, parts_.files, parts_.engine, parts_.clock, disk_, parts_.logger,
-      [this](StoreId to, std::string message) { parts_.transport.Send(to, std::move(message)); },
-      [this](const SnapshotPart& part) { return ClaimSnapshot(part); },
-      [this](const SnapshotPart& part) { ReceiveSnapshot(part); });
-  salvage_ = std::make_unique<Salvage>(*this);
+  CreateComponents(std::move(boundaries));
+}
+
+void Store::CreateComponents(std::shared_ptr<RegionBorders> boundaries) {
+  const auto on_failure = [this](const Status& status) { OnFailure(status); };
+  runtime_ = std::make_unique<ReplicaRuntime>(
+      ReplicaRuntime::Deps{options_, parts_, observer_, *logs_, *heartbeat_, log_memory_,
+                           log_metrics_, disk_, *disk_monitor_, *this});
+  registry_ =
+      std::make_unique<ReplicaRegistry>(options_, parts_.clock, *runtime_, std::move(boundaries));
+  reader_ = std::make_unique<LocalReader>(
+      LocalReader::Deps{options_, parts_, *registry_, samples_, log_metrics_.read_time});
+  snapshots_ = std::make_unique<SnapshotManager>(
+      SnapshotManager::Deps{options_.replica, parts_, *registry_, disk_, *disk_monitor_},
+      parts_.random.Next() >> 1);
+  repair_ = std::make_unique<DamageRepair>(
+      DamageRepair::Parts{.engine = parts_.engine,
+                          .executor = *parts_.executors.background,
+                          .clock = parts_.clock,
+                          .logger = parts_.logger,
+                          .with_regions = [this](const auto& use) { registry_->WithRanges(use); },
+                          .inspect = [this](RegionId region) { return registry_->Inspect(region); },
+                          .set_state =
+                              [this](RegionId region, DataState state) {
+                                if (const auto replica = registry_->Find(region))
+                                  replica->OnDamage(state);
+                              },
+                          .on_failure = on_failure});
+  destroyer_ = std::make_unique<ReplicaDestroyer>(ReplicaDestroyer::Deps{
+      options_, parts_, *logs_, *registry_, *snapshots_, *repair_, on_failure});
+  membership_ = std::make_unique<MembershipExchange>(options_.id, parts_.transport, *registry_,
+                                                     observer_.known_stores);
+  creator_ = std::make_unique<ReplicaCreator>(
+      ReplicaCreator::Deps{options_, parts_.logger, *heartbeat_, *runtime_, *registry_, *destroyer_,
+                           *membership_, on_failure});
+  unsafe_recovery_ = std::make_unique<UnsafeRecovery>(
+      UnsafeRecovery::Deps{options_, parts_, *registry_, *destroyer_, *repair_, on_failure});
+  watchers_ = std::make_unique<WatcherList>();
 }
 
 Store::~Store() = default;
@@ -113,47 +149,52 @@ Result<std::unique_ptr<Store>> Store::Open(Options options, Parts parts,
   }
   std::unique_ptr<Store> store(
       new Store(std::move(options), std::move(parts), std::move(opened.logs), std::move(observer)));
-  RUTILE_RETURN_IF_ERROR(store->salvage_->LoadFence());
-  RUTILE_RETURN_IF_ERROR(store->Recover(opened.regions, initial));
+  RUTILE_RETURN_IF_ERROR(store->unsafe_recovery_->LoadFence());
+  RUTILE_RETURN_IF_ERROR(
+      RecoverReplicas({store->options_, store->parts_, *store->logs_, store->log_memory_,
+                       *store->runtime_, *store->registry_, *store->destroyer_, *store->snapshots_},
+                      opened.regions, initial));
   store->disk_monitor_->Open();
   return store;
 }
 
 void Store::Start() {
-  repair_.Start();
+  repair_->Start();
   parts_.transport.Start([this](StoreId from, std::string_view bytes) { Receive(from, bytes); });
-  MutexLock lock(mutex_);
-  started_ = true;
-  for (auto& [id, replica] : replicas_) {
-    GreetPeersOf(*replica->gate().region);
-    if (!options_.replica.quiet_groups || replicas_.size() <= kStartAtOnce) replica->Start();
-    // Removed before the process ended, and not destroyed yet.
-    if (replica->gate().region->HasRemoved(replica->self())) replica->Retire();
-  }
-  RouseReplicas();
-  if (options_.replica.quiet_groups) beat_->Start();
+  registry_->Start();
+  if (options_.replica.quiet_groups) heartbeat_->Start();
   parts_.executors.background->PostAfter(kMaintainEvery, [this] { Maintain(); });
   disk_monitor_->Start();
-  parts_.executors.background->Post([this] { LookAfterNewcomers(); });
+  parts_.executors.background->Post([this] { creator_->PollUninitialized(); });
 }
 
 void Store::Stop() {
-  beat_->Stop();
-  MutexLock lock(mutex_);
-  stopped_ = true;
+  heartbeat_->Stop();
+  registry_->Stop();
 }
 
-std::shared_ptr<Replica> Store::Find(RegionId region) const {
-  MutexLock lock(mutex_);
-  if (stopped_) return nullptr;
-  const auto found = replicas_.find(region);
-  return found == replicas_.end() ? nullptr : found->second;
+void Store::Maintain() {
+  parts_.executors.background->PostAfter(kMaintainEvery, [this] { Maintain(); });
+  creator_->PollUninitialized();
+  if (disk_.refuses_growth()) parts_.engine.StartFlush();
+  // Regions hold on to old log because the engine has not flushed what they applied, or because
+  // they are quiet.
+  const std::map<RegionId, Index> pinning = logs_->PinningRegions();
+  const bool pinned = !pinning.empty();
+  RUTILE_SOMETIMES(pinned, "store: the engine is flushed for the sake of the log");
+  if (!pinned && !RUTILE_BUGGIFY("buggify store: the engine is flushed early")) return;
+  if (Status status = parts_.engine.Flush(); !status.ok()) {
+    OnFailure(std::move(status).WithContext("flush of the key-value engine"));
+  }
+  for (const auto& [region, index] : pinning) {
+    if (const auto replica = registry_->Find(region)) replica->CollectIfQuiet();
+  }
 }
 
-std::optional<std::uint64_t> Store::RecordsChanged(RegionId region) const {
-  const std::shared_ptr<Replica> replica = Find(region);
-  if (replica == nullptr) return std::nullopt;
-  return replica->records_changed();
+void Store::Watch(std::weak_ptr<Watcher> watcher) { watchers_->Add(std::move(watcher)); }
+
+void Store::AdmitReadsBy(std::weak_ptr<ReadAdmission> admission) {
+  reader_->SetAdmission(std::move(admission));
 }
 
 // --- Requests.
@@ -195,12 +236,10 @@ void Store::WritePayload(const RequestHeader& header, std::string payload, Write
 
 void Store::WritePayload(const RequestHeader& header, std::string payload, WriteDone done,
                          Task on_office_lost) {
-  if (header.store != StoreId() && header.store != options_.id) {
-    return done(RegionError(StoreNotMatch{.requested = header.store, .actual = options_.id}));
-  }
-  const std::shared_ptr<Replica> replica = Find(header.region);
+  if (auto error = CheckStore(header, options_.id)) return done(*std::move(error));
+  const std::shared_ptr<Replica> replica = registry_->Find(header.region);
   if (replica == nullptr) return done(RegionError(RegionNotFound{header.region}));
-  CountRequest(*replica);
+  registry_->CountRequest(*replica);
   if (header.trace) header.trace->Enter(RequestTrace::Stage::kQueue, parts_.clock.Now());
   const AbortOnException guard("handing a write to the Raft log");
   replica->Write({.payload = std::move(payload),
@@ -213,94 +252,106 @@ void Store::WritePayload(const RequestHeader& header, std::string payload, Write
                   .trace = header.trace});
 }
 
-std::optional<GateState> Store::Gate(RegionId region) const {
-  const std::shared_ptr<Replica> replica = Find(region);
-  if (replica == nullptr) return std::nullopt;
-  return replica->gate();
+void Store::Read(const RequestHeader& header, Reader reader, std::string question) {
+  reader_->Read(header, std::move(reader), std::move(question));
 }
 
-void Store::CountRequest(Replica& replica) {
-  if (replica.requests().fetch_add(1, std::memory_order_relaxed) == 0) {
-    MutexLock lock(mutex_);
-    asked_.push_back(replica.region_id());
-  }
+bool Store::ReadHere(const RequestHeader& header, Reader& reader) {
+  return reader_->ReadApplied(header, reader);
 }
 
-std::map<RegionId, std::uint64_t> Store::TakeRequests() {
-  std::map<RegionId, std::uint64_t> requests;
-  MutexLock lock(mutex_);
-  for (const RegionId id : std::exchange(asked_, {})) {
-    const auto found = replicas_.find(id);
-    if (found != replicas_.end()) requests[id] += found->second->requests().exchange(0);
-  }
-  return requests;
-}
-
-std::vector<GateState> Store::Gates(RegionId after, std::size_t most) const {
-  constexpr std::size_t kAtOnce = 1024;  // Every request needs the lock.
-  std::vector<GateState> gates;
-  while (gates.size() < most) {
-    const std::size_t until = std::min(most, gates.size() + kAtOnce);
-    MutexLock lock(mutex_);
-    auto next = replicas_.upper_bound(gates.empty() ? after : gates.back().region->id);
-    for (; next != replicas_.end() && gates.size() < until; ++next) {
-      gates.push_back(next->second->gate());
-    }
-    if (next == replicas_.end()) break;
-  }
-  return gates;
-}
-
-void Store::NoteLeader(const Replica& replica) {
-  const bool leads = replica.gate().is_leader && replica.region_id() >= kFirstUserRegion;
-  MutexLock lock(mutex_);
-  if (leads) {
-    led_.insert(replica.region_id());
-  } else {
-    led_.erase(replica.region_id());
-  }
-}
-
-std::vector<GateState> Store::LedGates() const {
-  std::vector<RegionId> led;
-  {
-    MutexLock lock(mutex_);
-    led.assign(led_.begin(), led_.end());
-  }
-  std::vector<GateState> gates;
-  gates.reserve(led.size());
-  for (const RegionId region : led) {
-    std::optional<GateState> gate = Gate(region);
-    if (gate && gate->is_leader) gates.push_back(*std::move(gate));
-  }
-  return gates;
-}
-
-std::size_t Store::CountLed() const {
-  MutexLock lock(mutex_);
-  return led_.size();
-}
-
-std::size_t Store::CountReplicas() const {
-  MutexLock lock(mutex_);
-  return replicas_.size() - replicas_.count(kPlacementRegion);
+void Store::CatchUp(RegionId region, UniqueFunction<void(std::optional<RegionError>)> done) {
+  reader_->CatchUp(region, std::move(done));
 }
 
 void Store::TransferLeadership(RegionId region, PeerId to) {
-  if (const auto replica = Find(region)) replica->TransferLeadership(to);
+  if (const auto replica = registry_->Find(region)) replica->TransferLeadership(to);
 }
 
 void Store::ChangeMembers(const RequestHeader& header, std::vector<MemberStep> steps,
                           ChangeDone done) {
-  if (header.store != StoreId() && header.store != options_.id) {
-    return done(RegionError(StoreNotMatch{.requested = header.store, .actual = options_.id}));
-  }
-  const std::shared_ptr<Replica> replica = Find(header.region);
+  if (auto error = CheckStore(header, options_.id)) return done(*std::move(error));
+  const std::shared_ptr<Replica> replica = registry_->Find(header.region);
   if (replica == nullptr) return done(RegionError(RegionNotFound{header.region}));
   replica->ChangeMembers({.steps = std::move(steps),
                           .epoch = header.epoch,
                           .peer = header.peer,
                           .done = std::move(done)});
+}
+
+void Store::Split(const RequestHeader& header, SplitRequest request) {
+  if (auto error = CheckStore(header, options_.id)) return request.done(*std::move(error));
+  if (header.region < kFirstUserRegion) {
+    return request.done(Status(Code::kFailedPrecondition,
+                               "region " + ToString(header.region) + " has no keys of users"));
+  }
+  const std::shared_ptr<Replica> replica = registry_->Find(header.region);
+  if (replica == nullptr) return request.done(RegionError(RegionNotFound{header.region}));
+  if (replica->gate().is_leader && disk_.refuses_growth()) {
+    return request.done(RegionError(DiskFull{.store = options_.id, .reason = disk_.reason()}));
+  }
+  request.epoch = header.epoch;
+  request.peer = header.peer;
+  replica->Split(std::move(request));
+}
+
+void Store::TakeNews(Region region) {
+  if (const auto replica = registry_->Find(region.id)) replica->OnNews(std::move(region));
+}
+
+void Store::OnDifference(RegionId region, PeerId peer, Index at) {
+  const std::shared_ptr<Replica> replica = registry_->Find(region);
+  if (replica == nullptr || replica->self() != peer || region < kFirstUserRegion) return;
+  if (replica->gate().region->IsWaiting() || replica->installed() >= at) return;
+  RUTILE_LOG(parts_.logger, kError, "the replica here has other data than most",
+             {"region", ToString(region)}, {"peer", ToString(peer)},
+             {"do", "check the memory and the disk of this machine"});
+  registry_->MarkInconsistent(region, at);
+  repair_->OnDefect(region);
+}
+
+// --- Status.
+
+std::optional<GateState> Store::Gate(RegionId region) const { return registry_->Gate(region); }
+
+std::vector<GateState> Store::Gates(RegionId after, std::size_t most) const {
+  return registry_->Gates(after, most);
+}
+
+std::vector<GateState> Store::LedGates() const { return registry_->LedGates(); }
+
+std::size_t Store::CountLed() const { return registry_->CountLed(); }
+
+std::size_t Store::CountReplicas() const { return registry_->CountReplicas(); }
+
+std::uint64_t Store::changes() const { return registry_->changes(); }
+
+std::map<RegionId, std::uint64_t> Store::TakeRequests() { return registry_->TakeRequests(); }
+
+Region Store::WhatIsKnown(RegionId region) const { return registry_->LastKnownDescriptor(region); }
+
+bool Store::IsRebuilding() const { return registry_->IsRebuilding(); }
+
+std::vector<std::string> Store::damage() const { return repair_->Describe(); }
+
+const LongReads& Store::long_reads() const { return reader_->long_reads(); }
+
+std::optional<std::uint64_t> Store::RecordsChanged(RegionId region) const {
+  const std::shared_ptr<Replica> replica = registry_->Find(region);
+  if (replica == nullptr) return std::nullopt;
+  return replica->records_changed();
+}
+
+LogTotals Store::log_totals() const {
+  LogTotals totals;
+  registry_->ForEach([&totals](const std::shared_ptr<Replica>& replica) {
+    const Replica::LogHint hint = replica->log_hint();
+    totals.cached_bytes += hint.cached_bytes;
+    totals.most_ahead = std::max(totals.most_ahead, hint.ahead_entries);
+    if (hint.poisoned) ++totals.poisoned;
+    if (hint.impaired) ++totals.impaired;
+  });
+  return totals;
 }
 
 void Store::CollectStatus(UniqueFunction<void(std::vector<ReplicaStatus>)> done) {
@@ -313,10 +364,7 @@ void Store::CollectStatus(UniqueFunction<void(std::vector<ReplicaStatus>)> done)
   auto gathering = std::make_shared<Gathering>();
   gathering->done = std::move(done);
   std::vector<std::shared_ptr<Replica>> replicas;
-  {
-    MutexLock lock(mutex_);
-    for (const auto& [id, replica] : replicas_) replicas.push_back(replica);
-  }
+  registry_->ForEach([&replicas](const auto& replica) { replicas.push_back(replica); });
   gathering->missing = replicas.size();
   if (replicas.empty()) return gathering->done({});
   for (const auto& replica : replicas) {
@@ -338,13 +386,13 @@ void Store::CollectStatus(UniqueFunction<void(std::vector<ReplicaStatus>)> done)
 
 void Store::CollectStatus(RegionId region,
                           UniqueFunction<void(std::optional<ReplicaStatus>)> done) {
-  const std::shared_ptr<Replica> replica = Find(region);
+  const std::shared_ptr<Replica> replica = registry_->Find(region);
   if (replica == nullptr) return done(std::nullopt);
   replica->CollectStatus(std::move(done));
 }
 
 void Store::LookAt(RegionId region, PeerId peer, Index at, ApplyQueue::Look look) {
-  const std::shared_ptr<Replica> replica = Find(region);
+  const std::shared_ptr<Replica> replica = registry_->Find(region);
   if (replica != nullptr && replica->self() == peer) replica->LookAt(at, std::move(look));
 }
 
@@ -354,11 +402,9 @@ void Store::SendDatagram(StoreId to, const Datagram& datagram) {
   parts_.transport.Send(to, Encode(datagram));
 }
 
-void Store::Send(StoreId to, std::string message) { parts_.transport.Send(to, std::move(message)); }
-
 void Store::Receive(StoreId from, std::string_view bytes) {
   log_metrics_.messages.Add();
-  if (salvage_->fence().Contains(from)) {
+  if (unsafe_recovery_->fence().Contains(from)) {
     if (observer_.on_fenced_message) observer_.on_fenced_message(from);
     return;
   }
@@ -373,104 +419,43 @@ void Store::Receive(StoreId from, std::string_view bytes) {
   if (auto* envelope = std::get_if<RaftEnvelope>(&message)) {
     // Snapshots come as parts; the order to install one is given only here.
     if (envelope->message.type == raft::MessageType::kSnapshot) return;
-    const std::shared_ptr<Replica> replica = Find(envelope->region);
+    const std::shared_ptr<Replica> replica = registry_->Find(envelope->region);
     if (replica != nullptr && replica->self() == envelope->message.to) {
       replica->OnMessage(from, std::move(envelope->message), envelope->pledge);
     } else {
-      ReceiveStray(from, replica.get(), std::move(*envelope));
+      creator_->OnMessageForAbsentPeer(from, replica.get(), std::move(*envelope));
     }
   } else if (auto* part = std::get_if<SnapshotPart>(&message)) {
-    parts_.executors.background->Post(
-        [this, from, part = std::move(*part)] { ReceivePart(from, part); });
-  } else if (auto* reply = std::get_if<SnapshotPartReply>(&message)) {
-    parts_.executors.background->Post([this, reply = *reply] { sender_->OnReply(reply); });
+    snapshots_->OnChunk(from, std::move(*part));
+  } else if (const auto* reply = std::get_if<SnapshotPartReply>(&message)) {
+    snapshots_->OnReply(*reply);
   } else if (const auto* beat = std::get_if<Beat>(&message)) {
-    beat_->OnBeat(from, *beat);
+    heartbeat_->OnBeat(from, *beat);
   } else if (const auto* pledged = std::get_if<PledgeQuery>(&message)) {
     ReceivePledgeQuery(from, *pledged);
   } else if (const auto* query = std::get_if<MembershipQuery>(&message)) {
-    AnswerQuery(from, *query);
+    membership_->Reply(from, query->region, query->peer);
   } else if (auto* news = std::get_if<MembershipNews>(&message)) {
-    const std::shared_ptr<Replica> replica = Find(news->region.id);
-    if (replica == nullptr) return LearnOfNewcomer(std::move(*news));
+    const std::shared_ptr<Replica> replica = registry_->Find(news->region.id);
+    if (replica == nullptr) return creator_->OnDescriptor(std::move(news->region));
     if (replica->self() == news->to) replica->OnNews(std::move(news->region));
   } else if (const auto* damaged = std::get_if<RebuildQuery>(&message)) {
-    if (const auto replica = Find(damaged->region)) replica->OnRebuildQuery(from, *damaged);
+    if (const auto replica = registry_->Find(damaged->region))
+      replica->OnRebuildQuery(from, *damaged);
   } else if (const auto* permit = std::get_if<RebuildPermit>(&message)) {
-    const std::shared_ptr<Replica> replica = Find(permit->region);
+    const std::shared_ptr<Replica> replica = registry_->Find(permit->region);
     if (replica == nullptr || replica->self() != permit->peer) return;
-    if (permit->number == kIntactCopyQuery) return repair_.OnIntactCopy(permit->region);
+    if (permit->number == kIntactCopyQuery) return repair_->OnIntactCopy(permit->region);
     replica->OnRebuildPermit(*permit);
   } else if (const auto* datagram = std::get_if<Datagram>(&message)) {
     if (observer_.on_datagram) observer_.on_datagram(from, *datagram);
-    for (const auto& watcher : watchers()) watcher->OnDatagram(from, *datagram);
+    watchers_->NotifyDatagram(from, *datagram);
   }
-}
-
-// On the background executor, as what destroys a replica is: no part comes in between.
-void Store::ReceivePart(StoreId from, const SnapshotPart& part) {
-  const std::shared_ptr<Replica> replica = Find(part.region);
-  if (replica == nullptr || replica->self() != part.to) return;
-  if (disk_.Spend(part.data.size())) disk_monitor_->MeasureSoon();
-  const bool is_needed = replica->committed() < part.meta.id.index;
-  receiver_->OnPart(from, part, is_needed);
-  // The leader learns from the answer how far the log is.
-  if (!is_needed) ReceiveSnapshot(part);
-}
-
-void Store::ReceiveSnapshot(const SnapshotPart& part) {
-  const std::shared_ptr<Replica> replica = Find(part.region);
-  if (replica == nullptr) return;
-  raft::Message message;
-  message.type = raft::MessageType::kSnapshot;
-  message.from = part.from;
-  message.to = part.to;
-  message.term = part.term;
-  message.snapshot = part.meta;
-  replica->OnMessage(StoreId(), std::move(message));
-}
-
-void Store::SendSnapshot(RegionId region, PeerId from, const Peer& to, Term term) {
-  const std::shared_ptr<Replica> replica = Find(region);
-  if (replica == nullptr) return;
-  SnapshotSender::Request request{
-      .region = region,
-      .from = from,
-      .to = to,
-      .term = term,
-      .ranges_of = [replica](const Region& there) { return replica->machine().Ranges(there); }};
-  parts_.executors.background->Post(
-      [this, request = std::move(request)]() mutable { sender_->Start(std::move(request)); });
-}
-
-void Store::DropSnapshot(RegionId region, PeerId to) {
-  parts_.executors.background->Post([this, region, to] { sender_->GiveUp(region, to); });
-}
-
-void Store::OnFailure(const Status& status) { observer_.on_failure(status); }
-
-void Store::GreetPeersOf(const Region& region) {
-  for (const Peer& peer : region.peers) {
-    if (peer.store != options_.id) beat_->Greet(peer.store);
-  }
-}
-
-void Store::OnLiveness(StoreId store, bool live) {
-  RUTILE_LOG(parts_.logger, kInfo, live ? "another store lives" : "another store is silent",
-             {"store", ToString(store)});
-  MutexLock lock(mutex_);
-  RouseReplicas();
-}
-
-void Store::RouseReplicas() {
-  std::vector<std::deque<std::weak_ptr<Ticker::Client>>> lanes(tickers_.size());
-  for (const auto& [id, replica] : replicas_) lanes[id.value() % lanes.size()].push_back(replica);
-  for (std::size_t i = 0; i < lanes.size(); ++i) tickers_[i]->RouseAll(std::move(lanes[i]));
 }
 
 // Who has led a term and does not lead it now never will again.
 void Store::ReceivePledgeQuery(StoreId from, PledgeQuery query) {
-  const std::shared_ptr<Replica> replica = Find(query.region);
+  const std::shared_ptr<Replica> replica = registry_->Find(query.region);
   if (replica != nullptr) {
     const GateState gate = replica->gate();
     const bool leads = gate.is_leader && gate.term == query.term;
@@ -479,63 +464,74 @@ void Store::ReceivePledgeQuery(StoreId from, PledgeQuery query) {
   if (!std::exchange(query.is_over, true)) Send(from, Encode(query));
 }
 
+// --- ReplicaHost.
+
+void Store::Send(StoreId to, std::string message) { parts_.transport.Send(to, std::move(message)); }
+
+void Store::SendSnapshot(RegionId region, PeerId from, const Peer& to, Term term) {
+  snapshots_->Send(region, from, to, term);
+}
+
+void Store::DropSnapshot(RegionId region, PeerId to) { snapshots_->Cancel(region, to); }
+
+void Store::OnFailure(const Status& status) { observer_.on_failure(status); }
+
 void Store::OnStateChanged(const Replica& replica) {
-  changes_.fetch_add(1, std::memory_order_relaxed);
-  NoteLeader(replica);
-  GreetPeersOf(replica.region());
+  registry_->CountChange();
+  registry_->UpdateLeadership(replica);
+  runtime_->SendHeartbeatsTo(replica.region());
   if (observer_.on_region_changed) observer_.on_region_changed(replica);
-  for (const auto& watcher : watchers()) watcher->OnRegionChanged(replica.region().id);
+  watchers_->NotifyRegionChanged(replica.region().id);
 }
 
 void Store::OnReplicaStopped(const Replica& replica) {
-  NoteLeader(replica);
-  for (const auto& watcher : watchers()) watcher->OnRegionChanged(replica.region().id);
+  registry_->UpdateLeadership(replica);
+  watchers_->NotifyRegionChanged(replica.region().id);
 }
 
-void Store::Watch(std::weak_ptr<Watcher> watcher) {
-  MutexLock lock(mutex_);
-  watchers_.push_back(std::move(watcher));
+void Store::OnRegionApplied(const Region& region, const std::vector<Region>& parts, bool leads) {
+  creator_->OnRegionApplied(region, parts, leads);
 }
 
-void Store::AdmitReadsBy(std::weak_ptr<ReadAdmission> admission) {
-  MutexLock lock(mutex_);
-  read_admission_ = std::move(admission);
+void Store::LeadParts(const std::vector<RegionId>& parts) {
+  for (const RegionId part : parts) {
+    if (const auto replica = registry_->Find(part)) replica->LeadAtOnce();
+  }
 }
+
+std::vector<Region> Store::PartsSince(const RegionEpoch& known, const Region& region) const {
+  return registry_->RegionsSplitSince(known, region);
+}
+
+Room Store::MakeRoom(const Growth& growth) { return registry_->TransferToMergeTarget(growth); }
+
+void Store::OnAbsorbed(const Region& source) { destroyer_->DestroyMergeSource(source); }
+
+bool Store::AwaitsSource(const Freeze& freeze) const { return registry_->MayCommitMerge(freeze); }
 
 std::string Store::AdmitRead(RegionId region, std::string_view question) {
-  std::shared_ptr<ReadAdmission> admission;
-  {
-    MutexLock lock(mutex_);
-    admission = read_admission_.lock();
-  }
-  return admission == nullptr ? std::string() : admission->Admit(region, question);
+  return reader_->Admit(region, question);
 }
 
-std::vector<std::shared_ptr<Store::Watcher>> Store::watchers() const {
-  std::vector<std::shared_ptr<Watcher>> living;
-  MutexLock lock(mutex_);
-  for (const std::weak_ptr<Watcher>& watcher : watchers_) {
-    if (auto lives = watcher.lock()) living.push_back(std::move(lives));
-  }
-  return living;
+void Store::SendNews(StoreId to, PeerId peer, const Region& region) {
+  membership_->SendDescriptor(to, peer, region);
 }
 
-void Store::Maintain() {
-  parts_.executors.background->PostAfter(kMaintainEvery, [this] { Maintain(); });
-  LookAfterNewcomers();
-  if (disk_.refuses_growth()) parts_.engine.StartFlush();
-  // Regions hold on to old log because the engine has not flushed what they applied, or because
-  // they are quiet.
-  const std::map<RegionId, Index> pinning = logs_->PinningRegions();
-  const bool pinned = !pinning.empty();
-  RUTILE_SOMETIMES(pinned, "store: the engine is flushed for the sake of the log");
-  if (!pinned && !RUTILE_BUGGIFY("buggify store: the engine is flushed early")) return;
-  if (Status status = parts_.engine.Flush(); !status.ok()) {
-    OnFailure(std::move(status).WithContext("flush of the key-value engine"));
-  }
-  for (const auto& [region, index] : pinning) {
-    if (const auto replica = Find(region)) replica->CollectIfQuiet();
-  }
+void Store::AskMembers(RegionId region, PeerId self, const std::vector<StoreId>& stores) {
+  membership_->QueryAll(region, self, stores);
+}
+
+void Store::OnRetired(PeerId self, const Region& applied, const Region& last, bool is_removed) {
+  const std::shared_ptr<Replica> replica = registry_->Find(applied.id);
+  if (replica == nullptr) return;  // The store has stopped. The next start finishes the work.
+  if (unsafe_recovery_->TakeRetired(replica, applied)) return;
+  destroyer_->Destroy(*replica, self, applied, last, is_removed);
+}
+
+void Store::OnStuck(RegionId region) { repair_->OnDefect(region); }
+
+void Store::OnStartsOver(const Region& applied, PeerId self, const raft::HardState& state) {
+  creator_->Recreate(applied, self, state);
 }
 
 }  // namespace rutile::store

@@ -8,6 +8,10 @@
 #include "engine/delete_range.h"
 #include "store/admin/split.h"
 #include "store/apply/apply_queue.h"
+#include "store/lifecycle/replica_destroyer.h"
+#include "store/lifecycle/replica_registry.h"
+#include "store/repair/damage_repair.h"
+#include "store/replica/replica.h"
 
 namespace rutile::store {
 namespace {
@@ -36,51 +40,50 @@ Tombstone TombstoneAfterSalvage(PeerId self, const Region& applied) {
 }  // namespace
 
 // Replicas are destroyed on the same executor, and the snapshot sender and receiver live there.
-Executor& Store::Salvage::executor() const { return *store_.parts_.executors.background; }
+Executor& UnsafeRecovery::executor() const { return *deps_.parts.executors.background; }
 
-void Store::Salvage::Fence(std::set<StoreId> stores, bool is_recovering,
+void UnsafeRecovery::Fence(std::set<StoreId> stores, bool is_recovering,
                            UniqueFunction<void(Status)> done) {
-  if (stores.contains(store_.id())) {
+  if (stores.contains(deps_.options.id)) {
     return done(Status(Code::kInvalidArgument, "a store that answers is not lost"));
   }
   executor().Post(
       [this, stores = std::move(stores), is_recovering, done = std::move(done)]() mutable {
-        done(fence_.Update(store_.parts_.engine, stores, is_recovering));
+        done(fence_.Update(deps_.parts.engine, stores, is_recovering));
       });
 }
 
-void Store::Salvage::TakeOver(RegionId region, std::vector<std::string> first_commands,
+void UnsafeRecovery::TakeOver(RegionId region, std::vector<std::string> first_commands,
                               UniqueFunction<void(Status)> done) {
-  const std::shared_ptr<Replica> replica = store_.Find(region);
+  const std::shared_ptr<Replica> replica = deps_.registry.Find(region);
   if (replica != nullptr) return replica->TakeOver(std::move(first_commands), std::move(done));
   done(Status(Code::kNotFound, "region " + ToString(region) + " is not on this store"));
 }
 
-void Store::Salvage::ForceCommit(RegionId region) {
-  if (const auto replica = store_.Find(region)) replica->ForceCommit();
+void UnsafeRecovery::ForceCommit(RegionId region) {
+  if (const auto replica = deps_.registry.Find(region)) replica->ForceCommit();
 }
 
-Status Store::Salvage::CheckNew(const Region& region) const {
-  const bool is_own = region.peers.size() == 1 && region.peers[0].store == store_.id() &&
+Status UnsafeRecovery::CheckNew(const Region& region) const {
+  const bool is_own = region.peers.size() == 1 && region.peers[0].store == deps_.options.id &&
                       region.peers[0].role == PeerRole::kVoter && !region.peers[0].id.IsZero();
   if (!is_own || region.joint || region.frozen || region.id <= kFirstUserRegion ||
       SalvagedRange(region).empty()) {
     return Status(Code::kInvalidArgument,
                   ToString(region) + " is not a range of keys with one voter, on this store");
   }
-  MutexLock lock(store_.mutex_);
-  if (store_.replicas_.contains(region.id) || store_.tombstones_.contains(region.id)) {
+  if (deps_.registry.WasUsed(region.id)) {
     return Status(Code::kAlreadyExists, "region id " + ToString(region.id) + " was used before");
   }
   return {};
 }
 
-Status Store::Salvage::Replace(RegionId region, PeerId peer, RegionEpoch epoch,
+Status UnsafeRecovery::Replace(RegionId region, PeerId peer, RegionEpoch epoch,
                                std::vector<Region> successors) {
   if (region < kFirstUserRegion) {
     return Status(Code::kInvalidArgument, "only a region of keys can be replaced");
   }
-  const std::shared_ptr<Replica> replica = store_.Find(region);
+  const std::shared_ptr<Replica> replica = deps_.registry.Find(region);
   const GateState gate = replica != nullptr ? replica->gate() : GateState();
   if (replica == nullptr || gate.is_retired || gate.self != peer || gate.region->epoch != epoch) {
     return Status(Code::kUnavailable, "region " + ToString(region) + " has changed on this store");
@@ -108,37 +111,26 @@ Status Store::Salvage::Replace(RegionId region, PeerId peer, RegionEpoch epoch,
   return {};
 }
 
-Status Store::Salvage::Create(const Region& region) {
+Status UnsafeRecovery::Create(const Region& region) {
   RUTILE_RETURN_IF_ERROR(CheckNew(region));
-  {
-    MutexLock lock(store_.mutex_);
-    if (!store_.region_map_.Claim(region)) {
-      return Status(Code::kUnavailable, "a replica on this store has keys of " + ToString(region));
-    }
+  bool is_claimed = false;
+  deps_.registry.WithRanges([&](RegionMap& ranges) { is_claimed = ranges.Claim(region); });
+  if (!is_claimed) {
+    return Status(Code::kUnavailable, "a replica on this store has keys of " + ToString(region));
   }
   Enqueue({.successors = {region}});
   return {};
 }
 
-bool Store::Salvage::IsFree(const KeyRange& range) const {
+bool UnsafeRecovery::IsFree(const KeyRange& range) const {
   const Region stranger{
       .id = RegionId(~std::uint64_t{0}), .start_key = range.lower, .end_key = range.upper};
-  MutexLock lock(store_.mutex_);
-  return store_.region_map_.IsFree(stranger);
+  return deps_.registry.IsRangeFree(stranger);
 }
 
-std::vector<Tombstone> Store::Salvage::Tombstones() const {
-  std::vector<Tombstone> all;
-  MutexLock lock(store_.mutex_);
-  all.reserve(store_.tombstones_.size());
-  for (const auto& [id, tombstone] : store_.tombstones_) {
-    all.push_back(tombstone);
-    all.back().last.id = id;
-  }
-  return all;
-}
+std::vector<Tombstone> UnsafeRecovery::Tombstones() const { return deps_.registry.Tombstones(); }
 
-std::size_t Store::Salvage::pending() {
+std::size_t UnsafeRecovery::pending() {
   std::vector<std::pair<RegionId, std::shared_ptr<Replica>>> replaced;
   {
     MutexLock lock(mutex_);
@@ -146,13 +138,13 @@ std::size_t Store::Salvage::pending() {
     for (const auto& [id, entry] : replacements_) replaced.emplace_back(id, entry.replica.lock());
   }
   const auto remaining = std::ranges::count_if(replaced, [this](const auto& one) {
-    return one.second != nullptr && store_.Find(one.first) == one.second;
+    return one.second != nullptr && deps_.registry.Find(one.first) == one.second;
   });
   MutexLock lock(mutex_);
   return static_cast<std::size_t>(remaining) + unfinished_;
 }
 
-bool Store::Salvage::TakeRetired(const std::shared_ptr<Replica>& replica, const Region& applied) {
+bool UnsafeRecovery::TakeRetired(const std::shared_ptr<Replica>& replica, const Region& applied) {
   Change change{.old = replica, .applied = applied};
   {
     MutexLock lock(mutex_);
@@ -172,7 +164,7 @@ bool Store::Salvage::TakeRetired(const std::shared_ptr<Replica>& replica, const 
   return true;
 }
 
-void Store::Salvage::Enqueue(Change change) {
+void UnsafeRecovery::Enqueue(Change change) {
   {
     MutexLock lock(mutex_);
     ++unfinished_;
@@ -182,14 +174,14 @@ void Store::Salvage::Enqueue(Change change) {
   executor().Post([this] { WriteReady(); });
 }
 
-void Store::Salvage::WriteReady() {
+void UnsafeRecovery::WriteReady() {
   std::vector<Change> changes;
   {
     MutexLock lock(mutex_);
     changes.swap(ready_);
   }
   const auto write = [&]() -> Status {
-    engine::KvEngine& engine = store_.parts_.engine;
+    engine::KvEngine& engine = deps_.parts.engine;
     engine::WriteBatch batch;
     for (const Change& change : changes) RUTILE_RETURN_IF_ERROR(Prepare(change, &batch));
     RUTILE_RETURN_IF_ERROR(engine.Write(batch));
@@ -199,26 +191,25 @@ void Store::Salvage::WriteReady() {
     return {};
   };
   if (Status status = write(); !status.ok()) {
-    return store_.OnFailure(std::move(status).WithContext("recovery of regions"));
+    return deps_.on_failure(std::move(status).WithContext("recovery of regions"));
   }
   MutexLock lock(mutex_);
   unfinished_ -= changes.size();
 }
 
-Status Store::Salvage::Prepare(const Change& change, engine::WriteBatch* batch) {
+Status UnsafeRecovery::Prepare(const Change& change, engine::WriteBatch* batch) {
   using engine::Family;
-  engine::KvEngine& engine = store_.parts_.engine;
+  engine::KvEngine& engine = deps_.parts.engine;
   std::optional<std::string> marks;
   if (change.old != nullptr) {
     const RegionId old = change.applied.id;
-    store_.sender_->Forget(old);
-    if (store_.parts_.data_watcher != nullptr) store_.parts_.data_watcher->Forget(old);
+    deps_.destroyer.StopDataUsers(old);
     // A crash may leave these parts half deleted. Other stores have newer data for them.
     for (const Region& part : AbandonedParts(change.applied, change.successors)) {
       for (const DataRange& range : change.old->machine().Ranges(part)) {
         if (range.family == Family::kMeta) continue;
         Status status = engine::DeleteRange(engine, range.family, range.begin, range.end, batch);
-        if (status.code() == Code::kCorruption) status = store_.repair_.Abandon(old, {range});
+        if (status.code() == Code::kCorruption) status = deps_.repair.Abandon(old, {range});
         RUTILE_RETURN_IF_ERROR(std::move(status));
       }
     }
@@ -237,37 +228,20 @@ Status Store::Salvage::Prepare(const Change& change, engine::WriteBatch* batch) 
   return {};
 }
 
-Status Store::Salvage::Start(const Change& change) {
-  RecoveredReplica fresh{.applied = kFirstOfGroup, .fresh = true};
-  fresh.log.base = fresh.log.last = fresh.resident.prev = kFirstOfGroup;
+Status UnsafeRecovery::Start(const Change& change) {
   const RegionId old = change.applied.id;
-  std::vector<std::shared_ptr<Replica>> started;
-  {
-    // The keys pass in one step, so that no other region can claim them in between.
-    MutexLock lock(store_.mutex_);
-    if (store_.stopped_) return {};  // The next start finds the new descriptors.
-    if (change.old != nullptr) {
-      store_.tombstones_[old] = TombstoneAfterSalvage(change.old->self(), change.applied);
-      store_.replicas_.erase(old);
-      store_.region_map_.Release(old);
-    }
-    for (const Region& region : change.successors) {
-      if (!store_.region_map_.Claim(region)) {
-        return Status(Code::kInternal, "another region has keys of " + ToString(region));
-      }
-      RUTILE_ASSIGN_OR_RETURN(std::shared_ptr<Replica> replica,
-                              store_.MakeReplica(region, region.peers[0].id, fresh));
-      store_.replicas_.emplace(region.id, replica);
-      started.push_back(std::move(replica));
-    }
-  }
+  std::optional<Tombstone> tombstone;
+  if (change.old != nullptr) tombstone = TombstoneAfterSalvage(change.old->self(), change.applied);
+  RUTILE_ASSIGN_OR_RETURN(const std::vector<std::shared_ptr<Replica>> started,
+                          deps_.registry.CreateSuccessors(old, tombstone, change.successors));
+  if (started.empty()) return {};  // The store has stopped.
   for (const std::shared_ptr<Replica>& replica : started) {
-    RUTILE_LOG(store_.parts_.logger, kWarn, "region created by recovery",
+    RUTILE_LOG(deps_.parts.logger, kWarn, "region created by recovery",
                {"region", ToString(replica->region_id())},
                {"data", change.old != nullptr ? "from region " + ToString(old) : "none"});
     replica->Start();
   }
-  if (change.old != nullptr) store_.EndDestruction(old, {.self = change.old->self()});
+  if (change.old != nullptr) deps_.destroyer.FinishDestroy(old, change.old->self());
   return {};
 }
 

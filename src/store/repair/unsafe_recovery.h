@@ -1,18 +1,27 @@
 #pragma once
 
 #include <cstddef>
+#include <functional>
 #include <map>
 #include <memory>
 #include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "base/key_range.h"
 #include "base/mutex.h"
+#include "store/region/region.h"
+#include "store/region/tombstone.h"
 #include "store/repair/store_fence.h"
-#include "store/store.h"
+#include "store/store_deps.h"
 
 namespace rutile::store {
+
+class DamageRepair;
+class Replica;
+class ReplicaDestroyer;
+class ReplicaRegistry;
 
 // Carries out the steps of a recovery from the loss of a majority (docs/design/recovery.md). They
 // bypass Raft, so they are safe only for regions that can never elect a leader again. The caller
@@ -23,11 +32,21 @@ namespace rutile::store {
 // crash leaves either the old replica or its successors.
 //
 // Thread-safe. No call blocks; pending() tells when the work that was accepted has finished.
-class Store::Salvage {
+class UnsafeRecovery {
  public:
-  explicit Salvage(Store& store) : store_(store) {}
+  // The references outlive the recovery.
+  struct Deps {
+    const StoreOptions& options;
+    const StoreParts& parts;
+    ReplicaRegistry& registry;
+    ReplicaDestroyer& destroyer;
+    DamageRepair& repair;
+    std::function<void(const Status&)> on_failure;
+  };
 
-  Status LoadFence() { return fence_.Load(store_.parts_.engine); }  // Blocks; before Start().
+  explicit UnsafeRecovery(Deps deps) : deps_(std::move(deps)) {}
+
+  Status LoadFence() { return fence_.Load(deps_.parts.engine); }  // Blocks; before Start().
   const StoreFence& fence() const { return fence_; }
   // See StoreFence::Update(). `done` runs when the change is durable.
   void Fence(std::set<StoreId> stores, bool is_recovering, UniqueFunction<void(Status)> done);
@@ -49,7 +68,7 @@ class Store::Salvage {
   std::vector<Tombstone> Tombstones() const;
   // If so, a request for a vote creates no replica here.
   bool has_lost_tombstones() const {
-    return store_.options_.engine_history != EngineHistory::kComplete;
+    return deps_.options.engine_history != EngineHistory::kComplete;
   }
   // Returns the number of replacements and creations that have not finished.
   std::size_t pending();
@@ -78,9 +97,9 @@ class Store::Salvage {
   Status Prepare(const Change& change, engine::WriteBatch* batch);
   Status Start(const Change& change);
 
-  Store& store_;
+  const Deps deps_;
   StoreFence fence_;
-  Mutex mutex_;  // It is never held while the store's mutex is taken.
+  Mutex mutex_;  // It is never held while the registry's mutex is taken.
   std::map<RegionId, Replacement> replacements_ GUARDED_BY(mutex_);
   std::vector<Change> ready_ GUARDED_BY(mutex_);
   std::size_t unfinished_ GUARDED_BY(mutex_) = 0;  // Changes that are ready or being written.

@@ -1,7 +1,5 @@
 #pragma once
 
-#include <vector>
-
 #include "base/diagnostics/log.h"
 #include "base/ids.h"
 #include "base/log_slice.h"
@@ -55,14 +53,6 @@ struct RecoveredReplica {
   bool fresh = false;
   bool install_pending = false;  // The log begins with a snapshot the engine does not hold yet.
   Index replay_to = {};          // See SplitMergeState.
-};
-
-// What is left of a replica when it is removed.
-struct EndOfReplica {
-  PeerId self = {};
-  bool buried = false;  // Leaves a tombstone.
-  Region last = {};
-  std::vector<DataRange> ranges = {};
 };
 
 }  // namespace rutile::store

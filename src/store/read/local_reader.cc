@@ -1,19 +1,19 @@
-// How a store serves reads: under the lease at once, or after a round of the group.
+#include "store/read/local_reader.h"
+
 #include <algorithm>
 #include <utility>
 
 #include "base/diagnostics/buggify.h"
 #include "base/diagnostics/probe.h"
 #include "base/exceptions.h"
-#include "store/store.h"
+#include "store/replica/replica.h"
 
 namespace rutile::store {
 namespace {
 
-// So short that few reads get away with it.
+// Fault injection uses this turn, which is too short for almost any read.
 constexpr ReadTurn::Limits kShortTurn = {.records = 1, .bytes = 1};
-// Clients that do not say how long they wait have given up by then. A read keeps its snapshot, and
-// with it what would be removed.
+// Bounds a read without a time limit, because its engine snapshot keeps deleted data alive.
 constexpr Duration kLongestRead = Seconds(600);
 
 // Times the read, and adds each of its turns to `samples`.
@@ -33,74 +33,83 @@ Reader Sampled(Reader reader, const Clock& clock, Histogram& times, LoadSamples&
 
 }  // namespace
 
-// A read whose moment is known, by a round of the group.
-struct Store::ConfirmedRead {
-  std::weak_ptr<Replica> asked = {};
+// A read whose read index has been confirmed and applied.
+struct LocalReader::ConfirmedRead {
+  std::weak_ptr<Replica> replica = {};
   RequestHeader header = {};
-  std::uint64_t generation = 0;  // Of the replica, then.
+  std::uint64_t generation = 0;  // The replica's generation at the confirmation.
   std::string question = {};
   std::string answer = {};
 };
 
-std::optional<RegionError> Store::Mismatch(const RequestHeader& header,
-                                           const GateState& gate) const {
+LocalReader::LocalReader(const Deps& deps)
+    : deps_(deps),
+      long_reads_(deps.parts.clock, *deps.parts.executors.reads, deps.options.long_reads) {
+  for (Executor* executor : deps.parts.executors.queries) {
+    queries_.push_back(
+        std::make_unique<LongReads>(deps.parts.clock, *executor, deps.options.queries));
+  }
+}
+
+std::optional<RegionError> LocalReader::CheckHeader(const RequestHeader& header,
+                                                    const GateState& gate) const {
   if (gate.region->IsWaiting()) return RegionNotFound{header.region};
   if (gate.region->frozen) return Merging{header.region};
   if (header.peer != PeerId() && header.peer != gate.self) {
     return MismatchPeerId{.requested = header.peer, .actual = gate.self};
   }
   if (header.epoch && *header.epoch != gate.region->epoch) {
-    return EpochNotMatch{PartsSince(*header.epoch, *gate.region)};
+    return EpochNotMatch{deps_.registry.RegionsSplitSince(*header.epoch, *gate.region)};
   }
   return std::nullopt;
 }
 
-void Store::Read(const RequestHeader& header, Reader reader, std::string question) {
+void LocalReader::Read(const RequestHeader& header, Reader reader, std::string question) {
   const auto refuse = [&reader](const RegionError& error) { reader(nullptr, &error); };
-  if (header.store != StoreId() && header.store != options_.id) {
-    return refuse(StoreNotMatch{.requested = header.store, .actual = options_.id});
+  if (header.store != StoreId() && header.store != deps_.options.id) {
+    return refuse(StoreNotMatch{.requested = header.store, .actual = deps_.options.id});
   }
   const std::shared_ptr<Replica> replica =
-      header.region < kFirstUserRegion ? nullptr : Find(header.region);
+      header.region < kFirstUserRegion ? nullptr : deps_.registry.Find(header.region);
   if (replica == nullptr) return refuse(RegionNotFound{header.region});
-  CountRequest(*replica);
-  if (samples_.IsDue()) {
-    reader = Sampled(std::move(reader), parts_.clock, log_metrics_.read_time, samples_);
+  deps_.registry.CountRequest(*replica);
+  if (deps_.samples.IsDue()) {
+    reader = Sampled(std::move(reader), deps_.parts.clock, deps_.read_time, deps_.samples);
   }
   // This order matters: see ReadGate.
   const Term ready = replica->ready_term();
   const std::uint64_t marks = replica->marks().version();
   std::unique_ptr<const engine::Snapshot> snapshot;
-  if (ready != Term()) snapshot = parts_.engine.GetSnapshot();
+  if (ready != Term()) snapshot = deps_.parts.engine.GetSnapshot();
   const GateState gate = replica->gate();
-  if (const auto error = Mismatch(header, gate)) return refuse(*error);
+  if (const auto error = CheckHeader(header, gate)) return refuse(*error);
   const bool term_fits = header.term == Term() || header.term == gate.term;
   if (snapshot && term_fits && LeaseHolds(gate, ready)) {
     return Serve(
         *replica, header, marks,
         {.snapshot = std::move(snapshot), .region = gate.region, .reader = std::move(reader)});
   }
-  ServeRead(*replica, header, std::move(reader), std::move(question));
+  RequestReadIndex(*replica, header, std::move(reader), std::move(question));
 }
 
-bool Store::ReadHere(const RequestHeader& header, Reader& reader) {
-  if (header.store != StoreId() && header.store != options_.id) return false;
+bool LocalReader::ReadApplied(const RequestHeader& header, Reader& reader) {
+  if (header.store != StoreId() && header.store != deps_.options.id) return false;
   const std::shared_ptr<Replica> replica =
-      header.region < kFirstUserRegion ? nullptr : Find(header.region);
+      header.region < kFirstUserRegion ? nullptr : deps_.registry.Find(header.region);
   if (replica == nullptr) return false;
   const GateState before = replica->gate();
   const std::uint64_t marks = replica->marks().version();
-  std::unique_ptr<const engine::Snapshot> snapshot = parts_.engine.GetSnapshot();
+  std::unique_ptr<const engine::Snapshot> snapshot = deps_.parts.engine.GetSnapshot();
   const GateState gate = replica->gate();
   if (!before.whole || !gate.whole || before.generation != gate.generation) return false;
-  if (Mismatch(header, gate)) return false;
+  if (CheckHeader(header, gate)) return false;
   Serve(*replica, header, marks,
         {.snapshot = std::move(snapshot), .region = gate.region, .reader = std::move(reader)});
   return true;
 }
 
-void Store::Serve(Replica& replica, const RequestHeader& header, std::uint64_t marks_before,
-                  LongReads::Read read) {
+void LocalReader::Serve(Replica& replica, const RequestHeader& header, std::uint64_t marks_before,
+                        LongReads::Read read) {
   const bool is_short = RUTILE_BUGGIFY("buggify store: a reader's turn is short");
   ReadTurn turn(is_short ? kShortTurn : long_reads_.turn(), ReadTurn::Kind::kFirst);
   ReadView view{
@@ -112,22 +121,22 @@ void Store::Serve(Replica& replica, const RequestHeader& header, std::uint64_t m
   read.reader(&view, nullptr);
   if (!turn.goes_on()) return;
   RUTILE_SOMETIMES(true, "store: a read takes more than one turn");
-  read.deadline = parts_.clock.Now() +
+  read.deadline = deps_.parts.clock.Now() +
                   (header.time_limit > Duration::zero() ? header.time_limit : kLongestRead);
   if (!header.is_query || queries_.empty()) return long_reads_.Add(std::move(read), turn);
   const auto least_busy = std::ranges::min_element(queries_, {}, &LongReads::reads);
   (*least_busy)->Add(std::move(read), turn);
 }
 
-bool Store::LeaseHolds(const GateState& gate, Term ready) const {
+bool LocalReader::LeaseHolds(const GateState& gate, Term ready) const {
   if (RUTILE_BUGGIFY("buggify store: a lease is not used")) return false;
-  return options_.replica.lease_reads && gate.term == ready && gate.lease_until &&
-         parts_.clock.Now() < *gate.lease_until;
+  return deps_.options.replica.lease_reads && gate.term == ready && gate.lease_until &&
+         deps_.parts.clock.Now() < *gate.lease_until;
 }
 
-void Store::ServeRead(Replica& replica, const RequestHeader& header, Reader reader,
-                      std::string question) {
-  if (header.trace) header.trace->Enter(RequestTrace::Stage::kLease, parts_.clock.Now());
+void LocalReader::RequestReadIndex(Replica& replica, const RequestHeader& header, Reader reader,
+                                   std::string question) {
+  if (header.trace) header.trace->Enter(RequestTrace::Stage::kLease, deps_.parts.clock.Now());
   ReadRequest request{.epoch = header.epoch,
                       .peer = header.peer,
                       .from_follower = header.from_follower,
@@ -139,12 +148,12 @@ void Store::ServeRead(Replica& replica, const RequestHeader& header, Reader read
                                                   std::string answer) mutable {
     if (error) return reader(nullptr, &*error);
     const std::shared_ptr<Replica> alive = weak.lock();
-    ConfirmedRead read{.asked = weak,
+    ConfirmedRead read{.replica = weak,
                        .header = header,
                        .generation = alive == nullptr ? 0 : alive->gate().generation,
                        .question = std::move(question),
                        .answer = std::move(answer)};
-    parts_.executors.reads->Post(
+    deps_.parts.executors.reads->Post(
         [this, read = std::move(read), reader = std::move(reader)]() mutable {
           // An exception destroys the reader, which fails its call.
           static_cast<void>(CatchExceptions(
@@ -155,24 +164,25 @@ void Store::ServeRead(Replica& replica, const RequestHeader& header, Reader read
   replica.Read(std::move(request));
 }
 
-void Store::ServeConfirmed(ConfirmedRead read, Reader reader) {
+void LocalReader::ServeConfirmed(ConfirmedRead read, Reader reader) {
   const RequestHeader& header = read.header;
-  if (header.trace) header.trace->Enter(RequestTrace::Stage::kWork, parts_.clock.Now());
-  const std::shared_ptr<Replica> replica = read.asked.lock();
+  if (header.trace) header.trace->Enter(RequestTrace::Stage::kWork, deps_.parts.clock.Now());
+  const std::shared_ptr<Replica> replica = read.replica.lock();
   if (replica == nullptr) {
     const RegionError error = RegionNotFound{header.region};
     return reader(nullptr, &error);
   }
   const std::uint64_t marks = replica->marks().version();
-  std::unique_ptr<const engine::Snapshot> snapshot = parts_.engine.GetSnapshot();
+  std::unique_ptr<const engine::Snapshot> snapshot = deps_.parts.engine.GetSnapshot();
   const GateState gate = replica->gate();
-  // Under another leader this replica may have applied what that leader has not, and does not know
-  // that it is read here; or the snapshot is of data that were just being replaced, or destroyed.
+  // In a new generation the read must be confirmed again. Either this replica may have applied
+  // entries that a new leader has not, and that leader does not know of this read, or the engine
+  // snapshot may hold data that were being replaced or destroyed.
   RUTILE_SOMETIMES(gate.generation != read.generation, "store: the leader changed before a read");
   if (gate.generation != read.generation) {
-    return ServeRead(*replica, header, std::move(reader), std::move(read.question));
+    return RequestReadIndex(*replica, header, std::move(reader), std::move(read.question));
   }
-  if (const auto error = Mismatch(header, gate)) return reader(nullptr, &*error);
+  if (const auto error = CheckHeader(header, gate)) return reader(nullptr, &*error);
   Serve(*replica, header, marks,
         {.snapshot = std::move(snapshot),
          .region = gate.region,
@@ -180,21 +190,36 @@ void Store::ServeConfirmed(ConfirmedRead read, Reader reader) {
          .reader = std::move(reader)});
 }
 
-void Store::CatchUp(RegionId region, UniqueFunction<void(std::optional<RegionError>)> done) {
-  const std::shared_ptr<Replica> replica = Find(region);
+void LocalReader::CatchUp(RegionId region, UniqueFunction<void(std::optional<RegionError>)> done) {
+  const std::shared_ptr<Replica> replica = deps_.registry.Find(region);
   if (replica == nullptr) return done(RegionNotFound{region});
   const Term ready = replica->ready_term();
   if (ready != Term() && LeaseHolds(replica->gate(), ready)) return done(std::nullopt);
   const AbortOnException guard("queueing a read");
-  replica->Read(
-      {.from_follower = true,
-       .done = [this, done = std::move(done)](std::optional<RegionError> error,
-                                              const std::string&) mutable {
-         parts_.executors.reads->Post([error = std::move(error), done = std::move(done)]() mutable {
-           static_cast<void>(CatchExceptions(
-               "serving a read", [&] { std::exchange(done, nullptr)(std::move(error)); }));
-         });
-       }});
+  replica->Read({.from_follower = true,
+                 .done = [this, done = std::move(done)](std::optional<RegionError> error,
+                                                        const std::string&) mutable {
+                   deps_.parts.executors.reads->Post(
+                       [error = std::move(error), done = std::move(done)]() mutable {
+                         static_cast<void>(CatchExceptions("serving a read", [&] {
+                           std::exchange(done, nullptr)(std::move(error));
+                         }));
+                       });
+                 }});
+}
+
+void LocalReader::SetAdmission(std::weak_ptr<ReadAdmission> admission) {
+  MutexLock lock(mutex_);
+  admission_ = std::move(admission);
+}
+
+std::string LocalReader::Admit(RegionId region, std::string_view question) {
+  std::shared_ptr<ReadAdmission> admission;
+  {
+    MutexLock lock(mutex_);
+    admission = admission_.lock();
+  }
+  return admission == nullptr ? std::string() : admission->Admit(region, question);
 }
 
 }  // namespace rutile::store

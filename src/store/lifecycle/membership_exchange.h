@@ -1,0 +1,46 @@
+#pragma once
+
+#include <functional>
+#include <utility>
+#include <vector>
+
+#include "base/ids.h"
+#include "env/env.h"
+#include "store/lifecycle/replica_registry.h"
+#include "store/region/region.h"
+
+namespace rutile::store {
+
+// Exchanges region descriptors with other stores, outside of Raft.
+//
+// A removed peer gets no more messages from its leader, and an uninitialized peer does not know its
+// key range. Both send a MembershipQuery. Any store that has a replica or a tombstone of the region
+// replies with MembershipNews. The descriptor in it was applied somewhere, so it is committed.
+//
+// Thread-safe.
+class MembershipExchange {
+ public:
+  // The references outlive the exchange. `known_stores` lists the cluster's stores; it may be null.
+  MembershipExchange(StoreId self, Transport& transport, const ReplicaRegistry& registry,
+                     std::function<std::vector<StoreId>()> known_stores)
+      : self_(self),
+        transport_(transport),
+        registry_(registry),
+        known_stores_(std::move(known_stores)) {}
+
+  // Asks one store for the region's descriptor, on behalf of a peer that has no replica.
+  void QueryStore(StoreId store, RegionId region);
+  // Asks `stores` and all other known stores whether `peer` is still a member.
+  void QueryAll(RegionId region, PeerId peer, const std::vector<StoreId>& stores);
+  // Sends `peer` the last descriptor of `region` that this store knows, if it knows one.
+  void Reply(StoreId to, RegionId region, PeerId peer);
+  void SendDescriptor(StoreId to, PeerId peer, const Region& descriptor);
+
+ private:
+  const StoreId self_;
+  Transport& transport_;
+  const ReplicaRegistry& registry_;
+  const std::function<std::vector<StoreId>()> known_stores_;
+};
+
+}  // namespace rutile::store

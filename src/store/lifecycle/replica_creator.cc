@@ -1,0 +1,150 @@
+#include "store/lifecycle/replica_creator.h"
+
+#include <optional>
+
+#include "base/diagnostics/probe.h"
+#include "store/admin/split.h"
+#include "store/repair/log_repair.h"
+#include "store/replica/replica.h"
+
+namespace rutile::store {
+namespace {
+
+bool IsVoteRequest(raft::MessageType type) {
+  return type == raft::MessageType::kPreVote || type == raft::MessageType::kVote;
+}
+
+// A leader or a candidate sends these to members that may not exist yet.
+bool MayCreatePeer(raft::MessageType type) {
+  return type == raft::MessageType::kAppend || type == raft::MessageType::kHeartbeat ||
+         IsVoteRequest(type);
+}
+
+void StartWithHeldMessage(ReplicaRegistry::NewReplica& created) {
+  created.replica->Start();
+  if (created.peer && created.peer->message) {
+    created.replica->OnMessage(created.peer->from, *std::move(created.peer->message));
+  }
+}
+
+}  // namespace
+
+// --- Creation by a message.
+
+void ReplicaCreator::OnMessageForAbsentPeer(StoreId from, Replica* current, RaftEnvelope envelope) {
+  const RegionId region = envelope.region;
+  const raft::MessageType type = envelope.message.type;
+  const PeerId sender = envelope.message.from;
+  if (!MayCreatePeer(type) || envelope.message.to.IsZero()) return;
+  if (current != nullptr) {
+    if (envelope.message.to < current->self()) {
+      RUTILE_SOMETIMES(true, "store: a message for a peer that was here before another");
+      return deps_.membership.Reply(from, region, sender);
+    }
+    // A group has one peer on a store at a time, so a sender that knows a later peer has applied
+    // the removal of the current one. The sender will repeat its message.
+    RUTILE_SOMETIMES(true, "store: a message for a later peer retires the one that is here");
+    return current->Retire();
+  }
+  // The peer may have been removed, and its tombstone lost with the engine. It would then help a
+  // stale member to a majority. Only a leader proves that the peer is wanted.
+  if (deps_.options.engine_history != EngineHistory::kComplete && IsVoteRequest(type)) return;
+  switch (deps_.registry.HoldMessage(from, std::move(envelope))) {
+    case ReplicaRegistry::Delivery::kDropped: return;
+    case ReplicaRegistry::Delivery::kTombstoned:
+      RUTILE_SOMETIMES(true, "store: a tombstone refuses a message");
+      return deps_.membership.Reply(from, region, sender);
+    case ReplicaRegistry::Delivery::kHeld: return Advance(region, /*may_query=*/true);
+  }
+}
+
+void ReplicaCreator::OnDescriptor(Region descriptor) {
+  const RegionId region = descriptor.id;
+  if (deps_.registry.LearnDescriptor(std::move(descriptor))) Advance(region, /*may_query=*/false);
+}
+
+void ReplicaCreator::PollUninitialized() {
+  for (const auto& [region, self] : deps_.registry.PollUninitialized()) {
+    deps_.membership.QueryAll(region, self, {});
+  }
+}
+
+void ReplicaCreator::Advance(RegionId region, bool may_query) {
+  const UninitializedPeers::Decision next = deps_.registry.DecideUninitialized(region, may_query);
+  if (next.query) deps_.membership.QueryStore(*next.query, region);
+  if (next.open) Open(region, *next.open, next.has_range);
+}
+
+void ReplicaCreator::Open(RegionId region, const UninitializedPeer& peer, bool has_range) {
+  RUTILE_SOMETIMES(!peer.recovered, "store: a message creates a replica");
+  RUTILE_SOMETIMES(peer.recovered.has_value(),
+                   "store: a replica that waits for its first snapshot starts again");
+  RUTILE_LOG(deps_.logger, kInfo, "a replica waits for its first snapshot",
+             {"region", ToString(region)}, {"peer", ToString(peer.self)});
+  if (!peer.recovered) return StartEmpty({.id = region}, peer.self, {.fresh = true});
+  if (peer.snapshot_region && has_range) {
+    return StartEmpty(*peer.snapshot_region, peer.self, *peer.recovered);
+  }
+  // The entries are useless without the data that they apply to. Only the hard state is kept.
+  const wal::RegionLog& log = peer.recovered->log;
+  Result<raft::HardState> state =
+      log.state.empty() ? raft::HardState{.term = log.last.term} : DecodeHardState(log.state);
+  if (!state.ok()) return deps_.on_failure(state.status());
+  if (log.last == LogId()) return StartWithHardState(region, peer.self, state.value());
+  RUTILE_SOMETIMES(true, "store: the log of a part is given up, since others split without it");
+  const raft::HardState kept = WithoutLog(std::move(state).value(), log.last);
+  deps_.destroyer.ResetLog(region, peer.self, kept, [this, region, self = peer.self, kept] {
+    StartWithHardState(region, self, kept);
+  });
+}
+
+// --- Creation by a split.
+
+void ReplicaCreator::OnRegionApplied(const Region& region, const std::vector<Region>& children,
+                                     bool leads) {
+  Result<ReplicaRegistry::SplitResult> split = deps_.registry.ApplyDescriptor(region, children);
+  if (!split.ok()) return deps_.on_failure(split.status());
+  for (const Region& child : split.value().orphaned) {
+    RUTILE_SOMETIMES(true, "store: a split brings back a part that was removed from here");
+    deps_.destroyer.DestroyOrphan(child);
+  }
+  const bool scatters = children.size() >= kManyParts && deps_.options.replica.quiet_groups;
+  for (ReplicaRegistry::NewReplica& created : split.value().created) {
+    Replica& replica = *created.replica;
+    RUTILE_LOG(deps_.logger, kInfo, "a part of a region begins as one of its own",
+               {"region", ToString(replica.region_id())}, {"peer", ToString(replica.self())},
+               {"of", ToString(region.id)});
+    deps_.runtime.SendHeartbeatsTo(*replica.gate().region);
+    StartWithHeldMessage(created);
+    if (leads || scatters) replica.LeadAtOnce(/*only_in_turn=*/scatters);
+  }
+}
+
+// --- Empty replicas.
+
+void ReplicaCreator::Recreate(const Region& applied, PeerId self, const raft::HardState& state) {
+  deps_.destroyer.Wipe(applied, self, state, [this, region = applied.id, self, state] {
+    StartWithHardState(region, self, state);
+  });
+}
+
+void ReplicaCreator::StartWithHardState(RegionId region, PeerId self,
+                                        const raft::HardState& state) {
+  StartEmpty({.id = region}, self, {.log = {.peer = self, .state = EncodeHardState(state)}});
+  deps_.heartbeat.NoteTrouble();  // This wakes the leader if it hibernates.
+}
+
+void ReplicaCreator::StartEmpty(const Region& region, PeerId self,
+                                const RecoveredReplica& recovered) {
+  Result<ReplicaRegistry::NewReplica> result = deps_.registry.CreateEmpty(region, self, recovered);
+  if (!result.ok()) return deps_.on_failure(result.status());
+  ReplicaRegistry::NewReplica& created = result.value();
+  if (created.replica == nullptr) return;
+  StartWithHeldMessage(created);
+  // The reported descriptor may say that the peer was removed, and then the replica retires.
+  if (created.peer && created.peer->recovered) {
+    created.replica->OnNews(std::move(created.peer->known));
+  }
+}
+
+}  // namespace rutile::store

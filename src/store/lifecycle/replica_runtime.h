@@ -1,0 +1,63 @@
+#pragma once
+
+#include <map>
+#include <memory>
+#include <vector>
+
+#include "base/ids.h"
+#include "base/status.h"
+#include "store/apply/apply_group.h"
+#include "store/region/region.h"
+#include "store/replica/replica_deps.h"
+#include "store/replica/replica_host.h"
+#include "store/replica/ticker.h"
+#include "store/store_deps.h"
+#include "store/store_observer.h"
+#include "wal/log_streams.h"
+
+namespace rutile::store {
+
+using ReplicaMap = std::map<RegionId, std::shared_ptr<Replica>>;
+
+// Constructs replicas and binds them to the executors that they run on.
+//
+// It owns one Ticker for each region executor and one ApplyGroup for each apply executor. The
+// region id alone selects the executors, so successive replicas of a region share them, and a
+// task of an old replica cannot run concurrently with one of its successor.
+//
+// Create() draws from the store's random source, so callers serialize it with the mutex of
+// ReplicaRegistry. The other methods are thread-safe.
+class ReplicaRuntime {
+ public:
+  // The references outlive the runtime and its replicas.
+  struct Deps {
+    const StoreOptions& options;
+    const StoreParts& parts;
+    const StoreObserver& observer;
+    wal::LogStreams& logs;
+    NodeBeat& heartbeat;
+    LogMemory& log_memory;
+    LogMetrics& log_metrics;
+    const DiskGuard& disk;
+    const DiskMonitor& disk_monitor;
+    ReplicaHost& host;
+  };
+
+  explicit ReplicaRuntime(const Deps& deps);
+
+  // Returns a replica that has not been started. `region` has no peers if the replica waits for its
+  // first snapshot. Reads nothing from the Raft log.
+  Result<std::shared_ptr<Replica>> Create(const Region& region, PeerId self,
+                                          const RecoveredReplica& recovered);
+  // Queues `replicas` to be woken from hibernation, at the pace of their tickers.
+  void WakeAll(const ReplicaMap& replicas);
+  // Makes sure that the other stores of `region` are sent store heartbeats.
+  void SendHeartbeatsTo(const Region& region);
+
+ private:
+  const Deps deps_;
+  std::vector<std::unique_ptr<Ticker>> tickers_;
+  std::vector<std::unique_ptr<ApplyGroup>> apply_groups_;
+};
+
+}  // namespace rutile::store

@@ -1,0 +1,108 @@
+#include "store/lifecycle/uninitialized_peers.h"
+
+#include <algorithm>
+#include <cstddef>
+
+#include "base/diagnostics/probe.h"
+
+namespace rutile::store {
+namespace {
+
+constexpr Duration kDescriptorQueryInterval = Milliseconds(300);
+// A peer that gets no messages for this long is no longer wanted by its group.
+constexpr Duration kIdlePeerTimeout = Seconds(60);
+// A message with more entry bytes is not held. Its sender repeats it.
+constexpr std::size_t kMaxHeldBytes = std::size_t{64} << 10;
+
+std::size_t SizeOf(const LogSlice& slice) {
+  std::size_t bytes = 0;
+  for (const Entry& entry : slice.entries) bytes += entry.size_bytes();
+  return bytes;
+}
+
+bool IsNewer(const Region& region, const Region& than) {
+  if (than.IsWaiting()) return !region.IsWaiting();
+  return region.epoch.version >= than.epoch.version &&
+         region.epoch.conf_version >= than.epoch.conf_version;
+}
+
+}  // namespace
+
+void UninitializedPeers::OnMessage(RegionId region, StoreId from, raft::Message message) {
+  UninitializedPeer& peer = peers_[region];
+  peer.from = from;
+  peer.last_heard = clock_.Now();
+  // A later peer must not inherit the log of an earlier one, which has to be destroyed first.
+  if (!peer.recovered) peer.self = std::max(peer.self, message.to);
+  if (peer.self == message.to && SizeOf(message.slice) <= kMaxHeldBytes) {
+    peer.message = std::move(message);
+  }
+}
+
+bool UninitializedPeers::OnDescriptor(Region descriptor) {
+  const auto found = peers_.find(descriptor.id);
+  if (found == peers_.end() || !IsNewer(descriptor, found->second.known)) return false;
+  found->second.known = std::move(descriptor);
+  return true;
+}
+
+UninitializedPeers::Decision UninitializedPeers::Decide(RegionId region, bool may_query,
+                                                        RegionMap& ranges) {
+  const auto found = peers_.find(region);
+  if (found == peers_.end() || found->second.is_opening) return {};
+  UninitializedPeer& peer = found->second;
+  const Region& known = peer.known;
+  const bool is_removed = !known.IsWaiting() && known.HasRemoved(peer.self);
+  if (is_removed && !peer.recovered) {
+    peers_.erase(found);  // It has left nothing on disk.
+    return {};
+  }
+  const bool has_range = known.FindPeer(peer.self) != nullptr && ranges.IsFree(known);
+  RUTILE_SOMETIMES(!known.IsWaiting() && !ranges.IsFree(known),
+                   "store: a part of a region is spoken to before the split is applied");
+  // The log of a removed peer may hold a split whose children can get their data only through it.
+  const bool may_destroy =
+      is_removed && (peer.recovered->replay_to.IsZero() || ranges.IsFree(known));
+  if (!may_destroy && !has_range) {
+    const Instant now = clock_.Now();
+    if (!may_query || now - peer.last_query < kDescriptorQueryInterval) return {};
+    peer.last_query = now;
+    return {.query = peer.from};
+  }
+  if (has_range) ranges.Claim(known);
+  peer.is_opening = true;
+  return {.open = peer, .has_range = has_range};
+}
+
+bool UninitializedPeers::AcceptsSplit(RegionId region) const {
+  const auto found = peers_.find(region);
+  return found == peers_.end() || !(found->second.is_opening || found->second.has_lost_data);
+}
+
+std::optional<UninitializedPeer> UninitializedPeers::Take(RegionId region) {
+  auto node = peers_.extract(region);
+  if (node.empty()) return std::nullopt;
+  return std::move(node.mapped());
+}
+
+void UninitializedPeers::ExpireIdle() {
+  const Instant now = clock_.Now();
+  std::erase_if(peers_, [now](const auto& one) {
+    return !one.second.recovered && now - one.second.last_heard > kIdlePeerTimeout;
+  });
+}
+
+std::vector<std::pair<RegionId, PeerId>> UninitializedPeers::WaitingWithLog() const {
+  std::vector<std::pair<RegionId, PeerId>> waiting;
+  for (const auto& [region, peer] : peers_) {
+    if (peer.recovered && !peer.is_opening) waiting.emplace_back(region, peer.self);
+  }
+  return waiting;
+}
+
+bool UninitializedPeers::AnyHasLog() const {
+  return std::ranges::any_of(peers_,
+                             [](const auto& one) { return one.second.recovered.has_value(); });
+}
+
+}  // namespace rutile::store

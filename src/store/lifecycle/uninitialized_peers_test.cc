@@ -1,0 +1,98 @@
+#include "store/lifecycle/uninitialized_peers.h"
+
+#include <gtest/gtest.h>
+
+#include "env/sim/sim_clock.h"
+#include "env/sim/world.h"
+
+namespace rutile::store {
+namespace {
+
+class UninitializedPeersTest : public ::testing::Test {
+ protected:
+  static constexpr RegionId kRegion{7};
+  static constexpr StoreId kSender{2};
+
+  void Hear(std::uint64_t peer) { peers_.OnMessage(kRegion, kSender, {.to = PeerId(peer)}); }
+  static Region Descriptor(std::uint64_t peer, std::uint64_t conf_version = 1) {
+    return {.id = kRegion,
+            .start_key = "b",
+            .end_key = "c",
+            .epoch = {.conf_version = conf_version, .version = 1},
+            .peers = {{.id = PeerId(peer), .store = StoreId(1)}}};
+  }
+  UninitializedPeers::Decision Decide() { return peers_.Decide(kRegion, true, ranges_); }
+
+  sim::World world_{1};
+  sim::SimClock clock_{world_};
+  RegionMap ranges_;
+  UninitializedPeers peers_{clock_};
+};
+
+TEST_F(UninitializedPeersTest, QueriesForTheDescriptorAreRateLimited) {
+  world_.RunFor(Seconds(1));
+  Hear(71);
+  EXPECT_EQ(Decide().query, kSender);
+  EXPECT_FALSE(Decide().query);
+  world_.RunFor(Seconds(1));
+  EXPECT_EQ(Decide().query, kSender);
+}
+
+TEST_F(UninitializedPeersTest, APeerIsOpenedOnceAndOnlyWhenItsKeysAreFree) {
+  const Region parent{.id = RegionId(5), .start_key = "a", .end_key = "d"};
+  ASSERT_TRUE(ranges_.Claim(parent));
+  Hear(71);
+  ASSERT_TRUE(peers_.OnDescriptor(Descriptor(71)));
+  EXPECT_FALSE(Decide().open);
+  EXPECT_TRUE(peers_.AcceptsSplit(kRegion));
+
+  ranges_.Release(parent.id);
+  const UninitializedPeers::Decision decision = Decide();
+  EXPECT_TRUE(decision.open && decision.has_range);
+  EXPECT_FALSE(ranges_.IsFree(parent));
+  EXPECT_FALSE(peers_.AcceptsSplit(kRegion));
+  EXPECT_FALSE(Decide().open);
+}
+
+TEST_F(UninitializedPeersTest, AnOlderDescriptorIsIgnored) {
+  Hear(71);
+  EXPECT_TRUE(peers_.OnDescriptor(Descriptor(71, /*conf_version=*/3)));
+  EXPECT_FALSE(peers_.OnDescriptor(Descriptor(71, /*conf_version=*/2)));
+}
+
+TEST_F(UninitializedPeersTest, ALaterPeerReplacesOnlyAPeerWithoutALog) {
+  Hear(71);
+  Hear(74);
+  EXPECT_EQ(peers_.Take(kRegion).value().self, PeerId(74));
+
+  peers_.Add(kRegion, {.self = PeerId(71), .recovered = RecoveredReplica()});
+  Hear(74);
+  const UninitializedPeer peer = peers_.Take(kRegion).value();
+  EXPECT_EQ(peer.self, PeerId(71));
+  EXPECT_FALSE(peer.message);
+}
+
+TEST_F(UninitializedPeersTest, ARemovedPeerIsOpenedOnlyToDestroyItsLog) {
+  Hear(71);
+  peers_.OnDescriptor(Descriptor(74));
+  EXPECT_FALSE(Decide().open);
+  EXPECT_FALSE(peers_.Take(kRegion));
+
+  peers_.Add(kRegion, {.self = PeerId(71), .recovered = RecoveredReplica()});
+  peers_.OnDescriptor(Descriptor(74));
+  const UninitializedPeers::Decision decision = Decide();
+  EXPECT_TRUE(decision.open);
+  EXPECT_FALSE(decision.has_range);
+}
+
+TEST_F(UninitializedPeersTest, OnlyPeersWithoutALogExpire) {
+  Hear(71);
+  peers_.Add(RegionId(8), {.self = PeerId(81), .recovered = RecoveredReplica()});
+  world_.RunFor(Seconds(120));
+  peers_.ExpireIdle();
+  EXPECT_FALSE(peers_.Take(kRegion));
+  EXPECT_EQ(peers_.WaitingWithLog(), (std::vector{std::pair(RegionId(8), PeerId(81))}));
+}
+
+}  // namespace
+}  // namespace rutile::store

@@ -1,0 +1,81 @@
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/diagnostics/metrics.h"
+#include "base/ids.h"
+#include "base/mutex.h"
+#include "base/task.h"
+#include "store/lifecycle/replica_registry.h"
+#include "store/load_samples.h"
+#include "store/read/long_reads.h"
+#include "store/read/read_admission.h"
+#include "store/read/read_delegate.h"
+#include "store/read/read_view.h"
+#include "store/region/region_error.h"
+#include "store/request_header.h"
+#include "store/store_deps.h"
+
+namespace rutile::store {
+
+// Serves a store's reads from engine snapshots.
+//
+// While the leader's lease holds, a read runs on the caller's thread and never involves the
+// replica's executor; ReadGate explains why that is linearizable. Otherwise the replica obtains a
+// read index, and the read runs on the read executor once that index is applied. A read that needs
+// more than one turn continues in LongReads, on the same snapshot.
+//
+// Thread-safe.
+class LocalReader {
+ public:
+  // The references outlive all calls and all tasks of the executors.
+  struct Deps {
+    const StoreOptions& options;
+    const StoreParts& parts;
+    ReplicaRegistry& registry;
+    LoadSamples& samples;
+    Histogram& read_time;
+  };
+
+  explicit LocalReader(const Deps& deps);
+
+  // These implement Store::Read(), Store::ReadHere() and Store::CatchUp().
+  void Read(const RequestHeader& header, Reader reader, std::string question);
+  bool ReadApplied(const RequestHeader& header, Reader& reader);
+  void CatchUp(RegionId region, UniqueFunction<void(std::optional<RegionError>)> done);
+
+  void SetAdmission(std::weak_ptr<ReadAdmission> admission);
+  // Returns the ReadAdmission's answer to a follower read's question, or an empty string if there
+  // is no ReadAdmission.
+  std::string Admit(RegionId region, std::string_view question);
+
+  const LongReads& long_reads() const { return long_reads_; }
+
+ private:
+  struct ConfirmedRead;
+
+  // Returns the error for a request that does not fit the replica's state, whoever leads.
+  std::optional<RegionError> CheckHeader(const RequestHeader& header, const GateState& gate) const;
+  // `ready` was read before the engine snapshot was taken, and `gate` after it.
+  bool LeaseHolds(const GateState& gate, Term ready) const;
+  void RequestReadIndex(Replica& replica, const RequestHeader& header, Reader reader,
+                        std::string question);
+  void ServeConfirmed(ConfirmedRead read, Reader reader);
+  // Runs the reader's first turn, and queues it if it needs more. `marks_before` is the version of
+  // the replica's MarksCache before the engine snapshot was taken.
+  void Serve(Replica& replica, const RequestHeader& header, std::uint64_t marks_before,
+             LongReads::Read read);
+
+  const Deps deps_;
+  LongReads long_reads_;
+  std::vector<std::unique_ptr<LongReads>> queries_;  // There is one for each query executor.
+  Mutex mutex_;
+  std::weak_ptr<ReadAdmission> admission_ GUARDED_BY(mutex_);
+};
+
+}  // namespace rutile::store
