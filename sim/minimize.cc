@@ -1,5 +1,7 @@
 #include "sim/minimize.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -71,8 +73,7 @@ class Minimizer {
         ++complex_;
         continue;
       }
-      if (options_.progress)
-        options_.progress("with " + name + "=" + std::to_string(option.simple));
+      if (options_.progress) options_.progress(fmt::format("with {}={}", name, option.simple));
     }
   }
 
@@ -89,8 +90,7 @@ class Minimizer {
 
   void Say() const {
     if (options_.progress) {
-      options_.progress(std::to_string(best_.script.size()) + " faults left after " +
-                        std::to_string(runs_) + " runs");
+      options_.progress(fmt::format("{} faults left after {} runs", best_.script.size(), runs_));
     }
   }
 

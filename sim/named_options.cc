@@ -1,3 +1,5 @@
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <string>
 
@@ -223,8 +225,7 @@ Status SetOption(std::string_view name, std::int64_t value, SimulationOptions* o
     }
     option.set(options, value);
     if (option.get(*options) != value) {
-      return Status(Code::kInvalidArgument,
-                    std::string(name) + ": " + std::to_string(value) + " is out of range");
+      return Status(Code::kInvalidArgument, fmt::format("{}: {} is out of range", name, value));
     }
     return {};
   }

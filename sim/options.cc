@@ -1,5 +1,7 @@
 #include "sim/options.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -253,30 +255,27 @@ SimulationOptions DrawOptions(std::uint64_t seed, std::function<void(const std::
 }
 
 std::string Describe(const SimulationOptions& options) {
-  std::string text = std::to_string(options.cluster.machines.size()) + " nodes, " +
-                     std::to_string(options.cluster.replicas) + " with data, " +
-                     std::to_string(options.faults.moves) + " moves, faults:";
+  std::string text =
+      fmt::format("{} nodes, {} with data, {} moves, faults:", options.cluster.machines.size(),
+                  options.cluster.replicas, options.faults.moves);
   for (const auto& [fault, weight] : options.faults.faults)
     text += " " + std::string(ToString(fault));
   const LinkOptions& network = options.cluster.network;
-  text += "; loss " + std::to_string(network.loss_per_million / 10'000) + "%, delay up to " +
-          std::to_string(ToMicroseconds(network.max_delay)) + " us, " +
-          (network.in_order ? "in order" : "reordered");
-  text += "; segments of " + std::to_string(options.cluster.wal.segment_bytes) + " bytes in " +
-          std::to_string(options.cluster.log_streams) + " streams" +
-          (options.cluster.log_streams_change ? " at most" : "") + ", compressed from " +
-          std::to_string(options.cluster.wal.compress_from_bytes) + ", " +
-          std::to_string(options.cluster.replica.kept_log_entries) + " entries kept, " +
-          std::to_string(options.cluster.replica.log_memory_bytes >> 10) + " KiB for the log, " +
-          std::to_string(options.registers.clients) + " clients and " +
-          std::to_string(options.transactions.clients) + " of transactions, " +
-          (options.garbage.interval > Duration()
-               ? "versions live " + std::to_string(ToMilliseconds(options.garbage.life)) + " ms"
-               : std::string("no garbage collected")) +
-          (options.compactions.interval > Duration() ? ", compactions" : "") + ", up to " +
-          std::to_string(options.splits.most_regions) + " regions, buggify " +
-          std::to_string(options.buggify_percent) + "%" +
-          (options.cluster.replica.quiet_groups ? ", quiet groups" : "");
+  text +=
+      fmt::format("; loss {}%, delay up to {} us, {}", network.loss_per_million / 10'000,
+                  ToMicroseconds(network.max_delay), network.in_order ? "in order" : "reordered");
+  text += fmt::format(
+      "; segments of {} bytes in {} streams{}, compressed from {}, {} entries kept, {} KiB for the "
+      "log, {} clients and {} of transactions, {}{}, up to {} regions, buggify {}%{}",
+      options.cluster.wal.segment_bytes, options.cluster.log_streams,
+      options.cluster.log_streams_change ? " at most" : "", options.cluster.wal.compress_from_bytes,
+      options.cluster.replica.kept_log_entries, options.cluster.replica.log_memory_bytes >> 10,
+      options.registers.clients, options.transactions.clients,
+      options.garbage.interval > Duration()
+          ? fmt::format("versions live {} ms", ToMilliseconds(options.garbage.life))
+          : std::string("no garbage collected"),
+      options.compactions.interval > Duration() ? ", compactions" : "", options.splits.most_regions,
+      options.buggify_percent, options.cluster.replica.quiet_groups ? ", quiet groups" : "");
   return text;
 }
 

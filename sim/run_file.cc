@@ -1,5 +1,7 @@
 #include "sim/run_file.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <charconv>
 #include <optional>
@@ -68,9 +70,9 @@ class Reader {
 }  // namespace
 
 std::string ToString(const RunFile& run) {
-  std::string text = "seed " + std::to_string(run.seed) + "\n";
+  std::string text = fmt::format("seed {}\n", run.seed);
   for (const auto& [name, value] : run.settings) {
-    text += "set " + name + "=" + std::to_string(value) + "\n";
+    text += fmt::format("set {}={}\n", name, value);
   }
   for (const TimedFault& fault : run.script) text += ToString(fault) + "\n";
   return text;
@@ -79,8 +81,7 @@ std::string ToString(const RunFile& run) {
 Result<RunFile> ParseRunFile(std::string_view text, const std::string& name) {
   Reader reader;
   const auto at = [&](std::size_t line, const Status& status) {
-    return Status(status.code(),
-                  name + ":" + std::to_string(line) + ": " + std::string(status.message()));
+    return Status(status.code(), fmt::format("{}:{}: {}", name, line, status.message()));
   };
   std::size_t number = 0;
   while (!text.empty()) {

@@ -1,5 +1,7 @@
 #include "sim/simulation.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <optional>
 #include <set>
@@ -217,10 +219,9 @@ void Simulation::AwaitNormalLatency() {
   do {
     if (HasFailed()) return;
     if (world_.Now() > limit) {
-      return Violate("a call still took " +
-                     std::to_string(ToMilliseconds(outcome_.slowest_normal)) +
-                     " ms although all faults are over; normal is at most " +
-                     std::to_string(ToMilliseconds(normal)) + " ms" + monitor_.Describe());
+      return Violate(fmt::format(
+          "a call still took {} ms although all faults are over; normal is at most {} ms{}",
+          ToMilliseconds(outcome_.slowest_normal), ToMilliseconds(normal), monitor_.Describe()));
     }
     registers_.ResetLongest();
     world_.RunFor(Seconds(2));
@@ -325,8 +326,8 @@ void Simulation::CheckSet() {
         const Result<kv::RawValue> raw = kv::DecodeRawValue(*found.value());
         if (raw.ok() && raw.value().value == value) continue;
       }
-      Violate("node " + std::to_string(held.node + 1) + " has lost " + key + " of region " +
-              ToString(held.region->id) + ", which was acknowledged");
+      Violate(fmt::format("node {} has lost {} of region {}, which was acknowledged", held.node + 1,
+                          key, ToString(held.region->id)));
       break;  // One tells as much as a thousand.
     }
   }

@@ -1,5 +1,7 @@
 #include "sim/checkers/gc_notice_checker.h"
 
+#include <fmt/core.h>
+
 #include "rpc/services/txn/txn_safe_point.h"
 
 namespace rutile::sim {
@@ -17,7 +19,7 @@ std::optional<std::string> NoticeJudge::Judge(mvcc::Timestamp safe_point, Durati
          " are refused, of which clients were told " +
          (told == heard_.end()
               ? "nothing"
-              : std::to_string(ToMilliseconds(now - told->second)) + " ms ago at most");
+              : fmt::format("{} ms ago at most", ToMilliseconds(now - told->second)));
 }
 
 }  // namespace rutile::sim

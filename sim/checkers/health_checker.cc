@@ -1,5 +1,7 @@
 #include "sim/checkers/health_checker.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -11,7 +13,7 @@ namespace {
 
 constexpr Duration kJudgeHealthEvery = Milliseconds(250);
 
-std::string NodeLabel(std::size_t node) { return "node " + std::to_string(node + 1); }
+std::string NodeLabel(std::size_t node) { return fmt::format("node {}", node + 1); }
 
 // Returns the first key that none of the leaders serves.
 std::optional<std::string> FirstKeyWithoutLeader(std::vector<store::GateState> leaders) {

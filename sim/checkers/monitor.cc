@@ -1,5 +1,7 @@
 #include "sim/checkers/monitor.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <bit>
 #include <memory>
@@ -123,7 +125,7 @@ void Monitor::Look() {
     if (!cluster_.is_up(i) || lost_.contains(i)) continue;
     LookAtEngine(i);
     if (cluster_.node(i)->comparison().totals().differences > 0) {
-      Problem("SM: node " + std::to_string(i + 1) + " has found replicas to differ");
+      Problem(fmt::format("SM: node {} has found replicas to differ", i + 1));
     }
     cluster_.node(i)->store().CollectStatus(
         [this, i, look = looks_,
@@ -173,15 +175,15 @@ void Monitor::LookAtEngine(std::size_t node) {
     const auto safe_point = kv::SafePointOf({.snapshot = *snapshot, .region = region});
     if (!safe_point.ok()) continue;  // Damage is others' to notice.
     if (const auto wrong = notice_.Judge(safe_point.value(), world_.Now())) {
-      Problem("node " + std::to_string(node + 1) + ": " + *wrong);
+      Problem(fmt::format("node {}: {}", node + 1, *wrong));
     }
   }
   const std::vector<store::Region> in_order = InOrder(regions);
   for (std::size_t i = 1; i < in_order.size(); ++i) {
     const store::Region& before = in_order[i - 1];
     if (!before.end_key.empty() && before.end_key <= in_order[i].start_key) continue;
-    Problem("R1: node " + std::to_string(node + 1) + " has keys that are both of " +
-            ToString(before) + " and of " + ToString(in_order[i]));
+    Problem(fmt::format("R1: node {} has keys that are both of {} and of {}", node + 1,
+                        ToString(before), ToString(in_order[i])));
   }
 }
 
@@ -213,18 +215,20 @@ void Monitor::Compare(std::size_t node, const store::Region& region,
   const auto [seen, is_new] = states_.try_emplace({group, applied->index}, now);
   if (is_new) return;
   if (seen->second.term != now.term) {
-    Problem("SM: group " + ToString(group) + ": at index " + ToString(applied->index) +
-            " entries of terms " + ToString(seen->second.term) + " and " + ToString(now.term) +
-            " were applied; node " + std::to_string(node + 1) + " has the latter");
+    Problem(fmt::format(
+        "SM: group {}: at index {} entries of terms {} and {} were applied; node {} has the latter",
+        ToString(group), ToString(applied->index), ToString(seen->second.term), ToString(now.term),
+        node + 1));
   } else if (seen->second.hash != now.hash) {
-    Problem("SM: group " + ToString(group) + ": after " + ToString(*applied) + " node " +
-            std::to_string(node + 1) + " holds another state than was seen elsewhere");
+    Problem(
+        fmt::format("SM: group {}: after {} node {} holds another state than was seen elsewhere",
+                    ToString(group), ToString(*applied), node + 1));
   }
 }
 
 void Monitor::OnStatus(std::size_t node, std::uint64_t boot, const store::ReplicaStatus& status) {
   const RegionId group = status.region.id;
-  const std::string who = "node " + std::to_string(node + 1) + " group " + ToString(group);
+  const std::string who = fmt::format("node {} group {}", node + 1, ToString(group));
   if (!status.poisoned.empty()) Problem(who + " is poisoned: " + status.poisoned);
   if (status.role == raft::Role::kLeader) {
     const auto [leader, is_new] = leaders_.try_emplace({group, status.term}, status.self);
@@ -273,7 +277,7 @@ bool Monitor::MembersAgree(const store::Region& region, const std::set<std::size
   if (region.joint) return not_yet("between two configurations: " + ToString(region));
   std::optional<LogId> first;
   for (std::size_t i = 0; i < cluster_.size(); ++i) {
-    const std::string name = "node " + std::to_string(i + 1);
+    const std::string name = fmt::format("node {}", i + 1);
     if (!cluster_.is_up(i)) {
       if (lost.contains(i)) continue;
       return not_yet(name + " is down");
@@ -311,8 +315,7 @@ void Monitor::CheckLeftovers(std::size_t node, const engine::Snapshot& snapshot)
       const std::string_view key = codec::UserKey(iterator->key());
       const auto after = std::ranges::upper_bound(regions, key, {}, &store::Region::start_key);
       if (after != regions.begin() && std::prev(after)->Contains(key)) continue;
-      return Problem("node " + std::to_string(node + 1) +
-                     " has data, and no region that they are of");
+      return Problem(fmt::format("node {} has data, and no region that they are of", node + 1));
     }
   }
 }
@@ -353,8 +356,8 @@ std::string Monitor::Leaderless() const {
       const auto gate = cluster_.is_up(i) ? cluster_.node(i)->store().Gate(id) : std::nullopt;
       if (!gate) continue;
       is_led = is_led || gate->is_leader;
-      held += " " + ToString(gate->self) + "/" + std::to_string(i + 1) + "@" +
-              ToString(gate->term) + (gate->whole ? "" : " (not whole)");
+      held += fmt::format(" {}/{}@{}{}", ToString(gate->self), i + 1, ToString(gate->term),
+                          gate->whole ? "" : " (not whole)");
     }
     if (!is_led) text += "; nobody leads " + ToString(region) + ", held by" + held;
   }
@@ -365,9 +368,9 @@ std::string Monitor::Leaderless() const {
 std::string Monitor::Describe() const {
   std::string text = why_not_;
   for (const auto& [where, applied] : applied_) {
-    text += (text.empty() ? "group " : ", group ") + ToString(where.first) + " on node " +
-            std::to_string(where.second + 1) + " at " + ToString(applied) +
-            (cluster_.is_up(where.second) ? "" : " (down)");
+    text += fmt::format("{}{} on node {} at {}{}", text.empty() ? "group " : ", group ",
+                        ToString(where.first), where.second + 1, ToString(applied),
+                        cluster_.is_up(where.second) ? "" : " (down)");
   }
   return text;
 }

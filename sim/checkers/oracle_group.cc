@@ -1,5 +1,7 @@
 #include "sim/checkers/oracle_group.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 
 namespace rutile::sim {
@@ -208,9 +210,9 @@ void GroupOracle::CheckCursors(Replica& replica, const raft::CoreView& view) {
       if (const TwinItem* item = replica.memory.Find(i)) bytes += item->entry.size_bytes();
     }
     if (bytes != view.resident_bytes) {
-      Problem("L10", view.id,
-              std::to_string(view.resident_bytes) + " bytes are said to be in " +
-                  "memory, and are " + std::to_string(bytes));
+      Problem(
+          "L10", view.id,
+          fmt::format("{} bytes are said to be in memory, and are {}", view.resident_bytes, bytes));
     }
   }
   replica.applied = view.applied;
@@ -286,8 +288,8 @@ void GroupOracle::CheckQuorum(const raft::CoreView& view, LogId id) {
     const std::size_t durable = count(*voters);
     if (voters->empty() || durable * 2 > voters->size()) continue;
     Problem("CD", view.id,
-            "commits " + ToString(id) + ", durable on " + std::to_string(durable) + " of " +
-                std::to_string(voters->size()) + " voters");
+            fmt::format("commits {}, durable on {} of {} voters", ToString(id), durable,
+                        voters->size()));
   }
 }
 

@@ -1,5 +1,7 @@
 #include "sim/checkers/snapshot_isolation.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <iterator>
 #include <set>
@@ -81,8 +83,8 @@ class Judge {
     for (const auto& [key, write] : transaction.writes) {
       const auto [place, is_new] = writers_[key].try_emplace(commit, &transaction);
       if (!is_new) {
-        Problem(ToString(transaction) + " and " + ToString(*place->second) +
-                " are both committed at " + std::to_string(commit) + " and write " + key);
+        Problem(fmt::format("{} and {} are both committed at {} and write {}",
+                            ToString(transaction), ToString(*place->second), commit, key));
       }
       if (write.kind == WriteKind::kLock) continue;
       Change& change = changes_[key][commit];
@@ -95,8 +97,8 @@ class Judge {
     std::map<std::uint64_t, const TransactionRecord*> users;
     const auto use = [&](std::uint64_t timestamp, const TransactionRecord& transaction) {
       if (timestamp == 0 || users.try_emplace(timestamp, &transaction).second) return;
-      Problem("timestamp " + std::to_string(timestamp) + " is used twice, by " +
-              ToString(transaction) + " and " + ToString(*users[timestamp]));
+      Problem(fmt::format("timestamp {} is used twice, by {} and {}", timestamp,
+                          ToString(transaction), ToString(*users[timestamp])));
     };
     for (const TransactionRecord& transaction : history_) use(transaction.start, transaction);
     for (const auto& [start, committed] : committed_) {
@@ -117,9 +119,9 @@ class Judge {
         if (writer != committed_.end() && writer->second.transaction->writes.contains(key)) {
           continue;
         }
-        Problem("key " + key + " has a version of " + std::to_string(version.start) + " at " +
-                std::to_string(version.commit) + ", and no such transaction is committed" +
-                Explain(version.start));
+        Problem(
+            fmt::format("key {} has a version of {} at {}, and no such transaction is committed{}",
+                        key, version.start, version.commit, Explain(version.start)));
       }
     }
   }
@@ -132,7 +134,7 @@ class Judge {
 
   void CheckKey(const TransactionRecord& transaction, std::uint64_t commit, const std::string& key,
                 const TransactionRecord::Write& write) {
-    const std::string what = ToString(transaction) + ", committed at " + std::to_string(commit);
+    const std::string what = fmt::format("{}, committed at {}", ToString(transaction), commit);
     const Version* const version = Find(key, transaction.start);
     if (version == nullptr) {
       const bool decides = key == transaction.primary_key() && !transaction.is_early;
@@ -143,7 +145,7 @@ class Judge {
       return;
     }
     if (version->commit != commit) {
-      Problem(what + ": key " + key + " has it at " + std::to_string(version->commit));
+      Problem(fmt::format("{}: key {} has it at {}", what, key, version->commit));
     }
     std::optional<std::string> value;
     if (write.kind == WriteKind::kPut || write.kind == WriteKind::kInsert) value = write.value;
@@ -160,9 +162,9 @@ class Judge {
         const bool shares = transaction->Shares(key);
         const std::uint64_t before = shares ? alone : std::max(alone, shared);
         if (transaction->SinceWhen(key) < before) {
-          Problem(ToString(*transaction) + " and " + ToString(*by_commit.at(before)) +
-                  " overlap, are committed at " + std::to_string(commit) + " and " +
-                  std::to_string(before) + ", and write " + key);
+          Problem(fmt::format("{} and {} overlap, are committed at {} and {}, and write {}",
+                              ToString(*transaction), ToString(*by_commit.at(before)), commit,
+                              before, key));
         }
         (shares ? shared : alone) = commit;
       }
@@ -192,8 +194,8 @@ class Judge {
         if (lock.seen == it->second.value) return;
       }
     }
-    Problem(ToString(transaction) + " locks " + Text(lock.seen) + " under " + key + " at " +
-            std::to_string(lock.at) + " instead of " + Text(expected));
+    Problem(fmt::format("{} locks {} under {} at {} instead of {}", ToString(transaction),
+                        Text(lock.seen), key, lock.at, Text(expected)));
   }
 
   void CheckReads(const TransactionRecord& transaction) {
@@ -252,8 +254,8 @@ class Judge {
       return next == answered.begin() ? 0 : std::prev(next)->second;
     };
     const auto after = [&](const TransactionRecord& transaction, std::uint64_t commit) {
-      return ToString(transaction) + " begins after a commit at " + std::to_string(commit) +
-             " was answered";
+      return fmt::format("{} begins after a commit at {} was answered", ToString(transaction),
+                         commit);
     };
     for (const TransactionRecord& transaction : history_) {
       const std::uint64_t commit = before(transaction.invoked);
@@ -262,8 +264,8 @@ class Judge {
     for (const auto& [start, committed] : committed_) {
       const std::uint64_t commit = before(committed.transaction->committing);
       if (committed.commit < commit) {
-        Problem(after(*committed.transaction, commit) + ", and commits at " +
-                std::to_string(committed.commit));
+        Problem(fmt::format("{}, and commits at {}", after(*committed.transaction, commit),
+                            committed.commit));
       }
     }
   }
@@ -280,8 +282,8 @@ class Judge {
 }  // namespace
 
 std::string ToString(const TransactionRecord& transaction) {
-  std::string text = "client " + std::to_string(transaction.client) + "'s transaction " +
-                     std::to_string(transaction.start);
+  std::string text =
+      fmt::format("client {}'s transaction {}", transaction.client, transaction.start);
   switch (transaction.fate) {
     case Fate::kCommitted: break;
     case Fate::kFailed: text += " (failed)"; break;

@@ -1,5 +1,7 @@
 #include "sim/cluster/cluster.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -16,14 +18,14 @@
 namespace rutile::sim {
 namespace {
 
-std::string NameOf(std::size_t node) { return "n" + std::to_string(node + 1); }
+std::string NameOf(std::size_t node) { return fmt::format("n{}", node + 1); }
 
 std::vector<placement::Member> MembersOf(std::size_t nodes) {
   std::vector<placement::Member> members;
   for (std::size_t i = 0; i < nodes; ++i) {
     members.push_back({.store = StoreId(i + 1),
                        .name = NameOf(i),
-                       .address = "127.0.0.1:" + std::to_string(20'160 + i)});
+                       .address = fmt::format("127.0.0.1:{}", 20'160 + i)});
   }
   return members;
 }
@@ -133,7 +135,7 @@ store::Store::Executors Cluster::NewExecutors(std::size_t node) {
   executors.regions = {&host.NewExecutor("region-1"), &host.NewExecutor("region-2")};
   executors.apply = {&host.NewExecutor("apply")};
   for (std::size_t i = 0; i < StreamsOf(node); ++i) {
-    executors.log.push_back(&host.NewExecutor(i == 0 ? "log" : "log-" + std::to_string(i)));
+    executors.log.push_back(&host.NewExecutor(i == 0 ? "log" : fmt::format("log-{}", i)));
   }
   executors.background = &host.NewExecutor("background");
   executors.reads = &host.NewExecutor("reads");

@@ -1,5 +1,7 @@
 #include "sim/faults/fault_script.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <charconv>
 
@@ -155,13 +157,13 @@ Result<std::size_t> ParseNode(std::string_view text, std::size_t nodes) {
   const auto number =
       text.starts_with("n") ? ParseWhole<std::size_t>(text.substr(1)) : std::nullopt;
   if (number && *number >= 1 && *number <= nodes) return *number - 1;
-  return Expected("a node (n1 to n" + std::to_string(nodes) + ", or leader)", text);
+  return Expected(fmt::format("a node (n1 to n{}, or leader)", nodes), text);
 }
 
 std::string SecondsText(Duration time) {
   const std::string micros = std::to_string(ToMicroseconds(time) % 1'000'000);
-  return std::to_string(ToMicroseconds(time) / 1'000'000) + "." +
-         std::string(6 - micros.size(), '0') + micros;
+  return fmt::format("{}.{}{}", ToMicroseconds(time) / 1'000'000,
+                     std::string(6 - micros.size(), '0'), micros);
 }
 
 // All but when it comes and of what kind it is.
@@ -281,10 +283,10 @@ void AddSecondBadBlock(Random& random, std::size_t nodes, FaultScript* script) {
 std::string ToString(const TimedFault& fault) {
   const FaultKind& kind = KindOf(fault.fault);
   std::string text = SecondsText(fault.at) + " " + std::string(kind.name) + " ";
-  text += fault.node == TimedFault::kLeader ? "leader" : "n" + std::to_string(fault.node + 1);
+  text += fault.node == TimedFault::kLeader ? "leader" : fmt::format("n{}", fault.node + 1);
   text += " for " + SecondsText(fault.span);
   const auto add = [&](std::string_view name, std::int64_t value) {
-    if (!name.empty()) text += " " + std::string(name) + "=" + std::to_string(value);
+    if (!name.empty()) text += fmt::format(" {}={}", name, value);
   };
   add(kind.first, fault.first);
   add(kind.second, fault.second);

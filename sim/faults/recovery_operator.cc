@@ -1,5 +1,7 @@
 #include "sim/faults/recovery_operator.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <memory>
 #include <utility>
@@ -22,7 +24,7 @@ Status RecoveryOperator::Run(Order order) {
                               order_.on_plan();
                             }};
   for (const std::size_t node : order_.nodes) {
-    options.lost_nodes.push_back("n" + std::to_string(node + 1));
+    options.lost_nodes.push_back(fmt::format("n{}", node + 1));
   }
   return recovery::Recover(*this, options);
 }

@@ -1,5 +1,7 @@
 #include "sim/faults/turnover.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <memory>
 #include <utility>
@@ -81,15 +83,14 @@ std::set<std::size_t> Turnover::Away() const {
 
 std::string Turnover::Missing() const {
   for (std::size_t i = cluster_.founders(); options_.joins && i < cluster_.size(); ++i) {
-    if (!cluster_.has_joined(i)) return "node " + std::to_string(i + 1) + " has not joined";
+    if (!cluster_.has_joined(i)) return fmt::format("node {} has not joined", i + 1);
   }
   for (const auto& [node, wanted] : wanted_) {
     const StoreState state = StateOf(node);
     const StoreState end = wanted == StoreState::kLeaving ? StoreState::kGone : wanted;
     if (state == end) continue;
-    return "node " + std::to_string(node + 1) + " is in state " +
-           std::to_string(static_cast<int>(state)) + ", not " +
-           std::to_string(static_cast<int>(end));
+    return fmt::format("node {} is in state {}, not {}", node + 1, static_cast<int>(state),
+                       static_cast<int>(end));
   }
   return {};
 }

@@ -1,5 +1,7 @@
 #include "sim/report/simulation_report.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <array>
 #include <cstdio>
@@ -42,7 +44,7 @@ void SimulationPicture::OnBegin(Simulation& simulation) {
       .span = window_.span,
   };
   for (std::size_t i = 0; i < simulation.cluster().size(); ++i) {
-    options.nodes.push_back("n" + std::to_string(i + 1));
+    options.nodes.push_back(fmt::format("n{}", i + 1));
   }
   is_up_.resize(options.nodes.size());
   recorder_ = std::make_unique<TimelineRecorder>(std::move(options));
@@ -81,7 +83,7 @@ void SimulationPicture::OnFault(Simulation& simulation, const TimedFault* fault)
 std::string SimulationPicture::Page(std::uint64_t seed, const std::vector<std::string>& violations,
                                     const std::string& repeat) const {
   PageWords words{
-      .title = "seed " + std::to_string(seed), .repeat = repeat, .violations = violations};
+      .title = fmt::format("seed {}", seed), .repeat = repeat, .violations = violations};
   if (window_.from) {
     words.window =
         "From " + Show(*window_.from) + " on, " + Show(window_.span) + " of " + Show(ended_) + ".";

@@ -1,5 +1,7 @@
 #include "sim/report/timeline_svg.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <array>
 #include <map>
@@ -39,7 +41,7 @@ constexpr std::string_view kStyle =
 // The name of a color that tells terms apart, lighter for what is large.
 std::string ColorOf(Term term, bool light) {
   const std::uint64_t hue = (term.value() * 1375 + 700) / 10 % 360;
-  return "hsl(" + std::to_string(hue) + ",60%," + (light ? "84%)" : "52%)");
+  return fmt::format("hsl({},60%,{}", hue, light ? "84%)" : "52%)");
 }
 
 // Breaks at spaces. Longer words stay whole.
@@ -80,13 +82,14 @@ class Drawing {
     DrawMessages();
     DrawRows();
     DrawLegend();
-    const std::string size =
-        "width=\"" + std::to_string(Width()) + "\" height=\"" + std::to_string(height_) + "\"";
-    return "<svg xmlns=\"http://www.w3.org/2000/svg\" " + size + " viewBox=\"0 0 " +
-           std::to_string(Width()) + " " + std::to_string(height_) + "\">\n<title>" +
-           EscapeMarkup(title_) + "</title>\n<style>" + std::string(kStyle) +
-           "</style>\n<rect width=\"100%\" height=\"100%\" rx=\"6\" fill=\"#fbfaf7\"/>\n" + out_ +
-           "</svg>\n";
+    const std::string size = fmt::format("width=\"{}\" height=\"{}\"", Width(), height_);
+    return fmt::format(
+        "<svg xmlns=\"http://www.w3.org/2000/svg\" {} viewBox=\"0 0 {} {}\">\n"
+        "<title>{}</title>\n"
+        "<style>{}</style>\n"
+        "<rect width=\"100%\" height=\"100%\" rx=\"6\" fill=\"#fbfaf7\"/>\n"
+        "{}</svg>\n",
+        size, Width(), height_, EscapeMarkup(title_), kStyle, out_);
   }
 
  private:
@@ -158,14 +161,14 @@ class Drawing {
   }
 
   void Text(int x, int y, std::string_view kind, std::string_view text) {
-    out_ += "<text class=\"" + std::string(kind) + "\" x=\"" + std::to_string(x) + "\" y=\"" +
-            std::to_string(y) + "\">" + EscapeMarkup(text) + "</text>\n";
+    out_ += fmt::format("<text class=\"{}\" x=\"{}\" y=\"{}\">{}</text>\n", kind, x, y,
+                        EscapeMarkup(text));
   }
 
   // `look` is a class or a fill, as attributes.
   void Box(int x, int y, int width, int height, const std::string& look) {
-    out_ += "<rect x=\"" + std::to_string(x) + "\" y=\"" + std::to_string(y) + "\" width=\"" +
-            std::to_string(width) + "\" height=\"" + std::to_string(height) + "\" " + look + "/>\n";
+    out_ += fmt::format("<rect x=\"{}\" y=\"{}\" width=\"{}\" height=\"{}\" {}/>\n", x, y, width,
+                        height, look);
   }
 
   void Path(const std::string& kind, const std::string& d) {
@@ -235,18 +238,16 @@ class Drawing {
       if (message.group != group_ || !IsDrawn(message) || from == rows_.end()) continue;
       if (message.from == kNoNode || message.to == kNoNode) continue;
       const int side = message.to > message.from ? 1 : -1;
-      const std::string begin = "M" + std::to_string(RailOf(message.from)) + " " +
-                                std::to_string(from->second.y + 12) + " L";
+      const std::string begin = fmt::format("M{} {} L", RailOf(message.from), from->second.y + 12);
       const auto to = message.received ? rows_.find(*message.received) : rows_.end();
       if (to != rows_.end()) {
-        Path("message\" marker-end=\"url(#tip)", begin +
-                                                     std::to_string(RailOf(message.to) - side * 6) +
-                                                     " " + std::to_string(to->second.y + 12));
+        Path("message\" marker-end=\"url(#tip)",
+             fmt::format("{}{} {}", begin, RailOf(message.to) - side * 6, to->second.y + 12));
         continue;
       }
       const int x = RailOf(message.from) + side * 14, y = from->second.y + 30;
-      Path("message", begin + std::to_string(x) + " " + std::to_string(y));
-      Path("lost", "M" + std::to_string(x - 4) + " " + std::to_string(y - 4) + " l8 8 m0 -8 l-8 8");
+      Path("message", fmt::format("{}{} {}", begin, x, y));
+      Path("lost", fmt::format("M{} {} l8 8 m0 -8 l-8 8", x - 4, y - 4));
     }
   }
 
@@ -261,8 +262,7 @@ class Drawing {
       }
       if (!step.after) continue;
       const int x = RailOf(step.node), y = row.y + 12;
-      out_ += "<circle cx=\"" + std::to_string(x) + "\" cy=\"" + std::to_string(y) +
-              "\" r=\"4\" fill=\"#22252b\"/>\n";
+      out_ += fmt::format("<circle cx=\"{}\" cy=\"{}\" r=\"4\" fill=\"#22252b\"/>\n", x, y);
       DrawTail(*step.after, step.node, row.y + 2);
     }
   }

@@ -1,5 +1,7 @@
 #include "sim/scenario/scenario_run.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <utility>
 #include <vector>
@@ -50,7 +52,7 @@ class Play {
     for (const Step& step : steps_) {
       if (!outcome_.status.ok()) break;
       Note(*step.line);
-      outcome_.story += std::to_string(step.line->number) + "  " + Show(*step.line) + "\n";
+      outcome_.story += fmt::format("{}  {}\n", step.line->number, Show(*step.line));
       outcome_.status = Judge(step.action(), step.line->number);
     }
     if (outcome_.status.ok() && scenario_.Header("end") != "as it is") {
@@ -102,8 +104,7 @@ class Play {
   }
 
   Status At(int line, const Status& status) const {
-    return {status.code(),
-            scenario_.file + ":" + std::to_string(line) + ": " + std::string(status.message())};
+    return {status.code(), fmt::format("{}:{}: {}", scenario_.file, line, status.message())};
   }
 
   const ScenarioText& scenario_;

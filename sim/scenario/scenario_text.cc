@@ -1,5 +1,7 @@
 #include "sim/scenario/scenario_text.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <array>
 #include <utility>
@@ -110,8 +112,7 @@ class Parser {
   }
 
   Status Error(std::string_view what) const {
-    return {Code::kInvalidArgument,
-            scenario_.file + ":" + std::to_string(number_) + ": " + std::string(what)};
+    return {Code::kInvalidArgument, fmt::format("{}:{}: {}", scenario_.file, number_, what)};
   }
 
   ScenarioText scenario_;

@@ -2,6 +2,8 @@
 
 #include "sim/trace/trace_group.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -303,7 +305,7 @@ std::optional<std::string> TraceChecker::Group::BecomeLeader(Node& node, const T
     return "node " + ToString(leader->second) + " leads term " + ToString(node.term) + " already";
   }
   if (!IsQuorum(*node.conf, node.votes)) {
-    return "has " + std::to_string(node.votes.size()) + " votes, which is no quorum";
+    return fmt::format("has {} votes, which is no quorum", node.votes.size());
   }
   LogId newest;
   for (const auto& [term, id] : committed_by_) {
@@ -337,7 +339,7 @@ Result<std::uint64_t> CheckTrace(std::string_view text, const std::string& file)
     text.remove_prefix(std::min(end + 1, text.size()));
     ++line;
     if (one.find_first_not_of(" \t\r") == std::string_view::npos) continue;
-    const auto where = [&] { return file + ":" + std::to_string(line) + ": "; };
+    const auto where = [&] { return fmt::format("{}:{}: ", file, line); };
     const auto event = ParseTraceEvent(one);
     if (!event.ok())
       return Status(event.status().code(), where() + std::string(event.status().message()));

@@ -1,5 +1,7 @@
 // Messages, and what they do to logs.
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -53,8 +55,8 @@ std::optional<std::string> TraceChecker::Group::Commit(Node& node, const TraceEv
     if (match >= event.commit) have.insert(peer);
   }
   if (!IsQuorum(*node.conf, have)) {
-    return "commits " + ToString(event.commit) + ", which " + std::to_string(have.size()) +
-           " have acknowledged: no quorum";
+    return fmt::format("commits {}, which {} have acknowledged: no quorum", ToString(event.commit),
+                       have.size());
   }
   for (Index i = before.Next(); i <= event.commit; i = i.Next()) {
     const Term at = node.log.TermAt(i).value_or(Term());

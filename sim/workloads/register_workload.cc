@@ -1,3 +1,5 @@
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -80,7 +82,7 @@ void RegisterWorkload::BeginFresh(Client& client) {
     client.key = fresh_[random_.Below(fresh_.size())];
     client.call.kind = CallKind::kGet;
   } else {
-    client.key = "set-" + std::to_string(fresh_.size());
+    client.key = fmt::format("set-{}", fresh_.size());
     client.call.kind = CallKind::kPut;
     client.call.value = "v" + std::to_string(next_value_++);
     fresh_.push_back(client.key);

@@ -1,3 +1,5 @@
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -59,14 +61,13 @@ void TimestampWorkload::OnAnswer(std::size_t index, std::uint64_t attempt, std::
     const std::uint64_t first = last - count + 1;
     const auto next = granted_.lower_bound(first);
     if (next != granted_.end() && next->second <= last) {
-      problems_.push_back("timestamps " + std::to_string(first) + ".." + std::to_string(last) +
-                          " were given twice");
+      problems_.push_back(fmt::format("timestamps {}..{} were given twice", first, last));
     }
     granted_[last] = first;
     highest_ = std::max(highest_, last);
     if (client.attempt == attempt && first <= client.floor) {
-      problems_.push_back("timestamp " + std::to_string(first) + " is not above " +
-                          std::to_string(client.floor) + ", which somebody had before");
+      problems_.push_back(fmt::format("timestamp {} is not above {}, which somebody had before",
+                                      first, client.floor));
     }
   }
   if (client.attempt != attempt) return;

@@ -1,5 +1,7 @@
 #include "sim/workloads/transaction_records.h"
 
+#include <fmt/core.h>
+
 #include <optional>
 #include <utility>
 
@@ -58,7 +60,7 @@ Result<Version> TransactionRecords::VersionOf(const std::string& key, std::uint6
   const auto found = values_.find(mvcc::VersionKey(key, write.start));
   if (found == values_.end()) {
     return Status(Code::kCorruption,
-                  "key " + key + " never had its value of " + std::to_string(version.start));
+                  fmt::format("key {} never had its value of {}", key, version.start));
   }
   version.value = found->second;
   return version;
@@ -104,9 +106,9 @@ Result<std::vector<std::string>> FindMissing(const StoredTransactions& stored,
       if (!is_needed) continue;
       RUTILE_ASSIGN_OR_RETURN(const bool is_there, IsThere(reader, key, version));
       if (is_there) continue;
-      missing.push_back("transactions: the version of key " + key + " at " +
-                        std::to_string(version.commit) + " is gone; the safe point is " +
-                        std::to_string(safe_point));
+      missing.push_back(
+          fmt::format("transactions: the version of key {} at {} is gone; the safe point is {}",
+                      key, version.commit, safe_point));
     }
   }
   return missing;

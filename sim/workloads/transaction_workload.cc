@@ -1,5 +1,7 @@
 #include "sim/workloads/transaction_workload.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <charconv>
 #include <functional>
@@ -415,8 +417,8 @@ void TransactionWorkload::CheckSum(const TransactionRecord& record, const Pairs&
   for (const std::string& account : Accounts()) sum += BalanceOf(pairs, account);
   const auto expected = kFirstBalance * static_cast<std::int64_t>(options_.accounts);
   if (sum == expected) return;
-  problems_.push_back(ToString(record) + " sees " + std::to_string(sum) +
-                      " in all accounts together instead of " + std::to_string(expected));
+  problems_.push_back(fmt::format("{} sees {} in all accounts together instead of {}",
+                                  ToString(record), sum, expected));
 }
 
 void TransactionWorkload::ReadAndWrite(Client& client, const Transaction& transaction) {

@@ -1,5 +1,7 @@
 #include "backup/cluster.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <future>
 #include <thread>
@@ -81,9 +83,9 @@ Status Cluster::PingThrough(client::Client& client) const {
   CutResponse response;
   if (response.ParseFromString(bytes) && response.cluster_id() == id_) return {};
   return Status(Code::kFailedPrecondition,
-                "the endpoints now belong to cluster " + std::to_string(response.cluster_id()) +
-                    ", not to cluster " + std::to_string(id_) +
-                    "; if the cluster was rebuilt, restart the command with a new location");
+                fmt::format("the endpoints now belong to cluster {}, not to cluster {}; if the "
+                            "cluster was rebuilt, restart the command with a new location",
+                            response.cluster_id(), id_));
 }
 
 void Cluster::OpenCore() {
@@ -215,10 +217,10 @@ Result<ExportResponse> Cluster::ExportTransactional(ExportRequest* request) {
     RUTILE_ASSIGN_OR_RETURN(const bool is_clear, Resolve(page.lock(), request));
     if (is_clear) break;
     if (clock_.Now() >= deadline) {
-      return Status(Code::kUnavailable,
-                    "transaction " + std::to_string(page.lock().lock_version()) +
-                        " lives and keeps key " + client::ShownKey(page.lock().key()) +
-                        " locked; give a longer --timeout-ms");
+      return Status(
+          Code::kUnavailable,
+          fmt::format("transaction {} lives and keeps key {} locked; give a longer --timeout-ms",
+                      page.lock().lock_version(), client::ShownKey(page.lock().key())));
     }
     std::this_thread::sleep_for(options_.backoff_min);
   }

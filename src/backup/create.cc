@@ -1,5 +1,7 @@
 #include "backup/create.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <mutex>
 #include <utility>
@@ -242,10 +244,10 @@ Status BuildOnNewest(Repository& repository, const Catalog& catalog, const Creat
   if (newest) RUTILE_RETURN_IF_ERROR(CheckScope(repository, *newest, *manifest));
   if (options.is_full) return {};
   if (!newest || newest->timestamp() != catalog.backups.back()) {
-    return Status(Code::kCorruption, "the manifest of backup " +
-                                         std::to_string(catalog.backups.back()) + " in " +
-                                         repository.storage().location() +
-                                         " is damaged; --full makes a backup that does without it");
+    return Status(Code::kCorruption,
+                  fmt::format("the manifest of backup {} in {} is damaged; --full makes a backup "
+                              "that does without it",
+                              catalog.backups.back(), repository.storage().location()));
   }
   // Each backup needs one key only, so an old key can be retired together with its backups.
   if (newest->key_id() != repository.key_id()) {
@@ -294,10 +296,10 @@ Status DropDamagedSpans(Repository& repository, const CreateOptions& options, Sp
   }
   const auto damage = std::ranges::find_if_not(found, &Status::ok);
   if (damage != found.end()) {
-    options.work.on_note("warning: " + std::string(damage->message()) + "; copying " +
-                         std::to_string(spans->size() - intact.size()) +
-                         " damaged key ranges again. `rutile backup verify` shows which earlier "
-                         "backups are affected");
+    options.work.on_note(
+        fmt::format("warning: {}; copying {} damaged key ranges again. `rutile backup verify` "
+                    "shows which earlier backups are affected",
+                    damage->message(), spans->size() - intact.size()));
   }
   spans->Swap(&intact);
   return {};

@@ -1,5 +1,7 @@
 #include "backup/restore.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <atomic>
 
@@ -23,7 +25,7 @@ Result<std::uint64_t> ChooseTimestamp(const std::string& location, const Catalog
                                       std::uint64_t id, std::uint64_t reach,
                                       const RestoreOptions& options) {
   const bool has_gap = catalog.LogEnd() > reach;
-  const std::string closest = "; the closest is --at " + std::to_string(reach);
+  const std::string closest = fmt::format("; the closest is --at {}", reach);
   const std::string gap = "the log backup in " + location + " has a gap after " + TimeOf(reach) +
                           ", so the commits from then to " + TimeOf(catalog.LogEnd()) +
                           " cannot be restored";
@@ -73,9 +75,9 @@ Result<RestorePlan> PlanRestore(Repository& repository, const RestoreOptions& op
     RUTILE_ASSIGN_OR_RETURN(BackupManifest segment, repository.LoadSegment(chain[i]));
     if (segment.cluster_id() != plan.backup.cluster_id()) {
       return Status(Code::kFailedPrecondition,
-                    "the log backup in " + location + " is of another cluster than backup " +
-                        std::to_string(id) + "; --at " + std::to_string(id) +
-                        " restores the backup alone");
+                    fmt::format("the log backup in {} is of another cluster than backup {}; --at "
+                                "{} restores the backup alone",
+                                location, id, id));
     }
     for (const BackupKeyspace& keyspace : segment.keyspaces()) {  // It may have been made since.
       const auto& known = plan.backup.keyspaces();

@@ -1,5 +1,7 @@
 #include "backup/snapshot.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <set>
 #include <thread>
@@ -27,7 +29,7 @@ bool HasKeys(const BackupManifest& manifest, bool is_raw) {
 }
 
 std::string ServiceOf(const BackupManifest& manifest) {
-  return "backup-" + std::to_string(manifest.timestamp());
+  return fmt::format("backup-{}", manifest.timestamp());
 }
 
 std::vector<std::string> AddressesOf(const BackupManifest& manifest) {

@@ -1,5 +1,7 @@
 #include "cmd/client_session.h"
 
+#include <fmt/core.h>
+
 #include <CLI/CLI.hpp>
 #include <algorithm>
 #include <map>
@@ -42,7 +44,7 @@ Status CheckEndpointsAgree(const ClientFlags& flags) {
   if (by_cluster.size() < 2) return {};
   std::string groups;
   for (const auto& [cluster, list] : by_cluster) {
-    groups += (groups.empty() ? "" : ", ") + list + " to cluster " + std::to_string(cluster);
+    groups += fmt::format("{}{} to cluster {}", groups.empty() ? "" : ", ", list, cluster);
   }
   return Status(Code::kFailedPrecondition,
                 "the endpoints belong to different clusters (" + groups +

@@ -1,5 +1,7 @@
 #include "cmd/text.h"
 
+#include <fmt/core.h>
+
 #include <optional>
 
 namespace rutile::cmd {
@@ -26,9 +28,9 @@ Status Bad(std::string_view text, std::size_t at, const char* why) {
   constexpr std::size_t kShown = 60;
   const std::size_t first = at < kShown / 2 || text.size() <= kShown ? 0 : at - kShown / 2;
   const std::string_view shown = text.substr(first, kShown);
-  return Status(Code::kInvalidArgument, std::string(first > 0 ? "...'" : "'") + std::string(shown) +
-                                            (first + shown.size() < text.size() ? "'..." : "'") +
-                                            " at character " + std::to_string(at + 1) + ": " + why);
+  return Status(Code::kInvalidArgument,
+                fmt::format("{}{}{} at character {}: {}", first > 0 ? "...'" : "'", shown,
+                            first + shown.size() < text.size() ? "'..." : "'", at + 1, why));
 }
 
 Result<std::string> ParseHex(std::string_view text) {

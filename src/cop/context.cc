@@ -1,5 +1,7 @@
 #include "cop/context.h"
 
+#include <fmt/core.h>
+
 #include <utility>
 
 namespace rutile::cop {
@@ -33,11 +35,10 @@ SqlError SqlError::WrongTime(std::string_view value) {
 bool Context::CheckTime() {
   unchecked_bytes_ = 0;
   if (!has_failed() && resources_.clock.Now() > deadline_) {
-    Abort(
-        Status(Code::kDeadlineExceeded,
-               "the coprocessor spent more than " +
-                   std::to_string(ToMilliseconds(resources_.max_step_time)) +
-                   " ms on one batch of rows; simplify the query's expressions or LIKE patterns"));
+    Abort(Status(Code::kDeadlineExceeded,
+                 fmt::format("the coprocessor spent more than {} ms on one batch of rows; simplify "
+                             "the query's expressions or LIKE patterns",
+                             ToMilliseconds(resources_.max_step_time))));
   }
   return !has_failed();
 }

@@ -1,5 +1,7 @@
 #include "cop/memory_budget.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <string>
 
@@ -43,10 +45,11 @@ Status MemoryBudget::status() const {
                   "other queries hold the coprocessor's memory; retry, or raise the node's "
                   "query-memory-bytes");
   }
-  return Status(Code::kResourceExhausted,
-                "the query needs more than " + std::to_string(max_bytes_ >> 20) +
-                    " MiB of coprocessor memory for one region; select fewer rows or columns, or "
-                    "raise the node's query-memory-bytes");
+  return Status(
+      Code::kResourceExhausted,
+      fmt::format("the query needs more than {} MiB of coprocessor memory for one region; select "
+                  "fewer rows or columns, or raise the node's query-memory-bytes",
+                  max_bytes_ >> 20));
 }
 
 }  // namespace rutile::cop

@@ -1,6 +1,7 @@
 #include "cop/query.h"
 
 #include <farmhash.h>
+#include <fmt/core.h>
 
 #include <algorithm>
 #include <utility>
@@ -63,8 +64,10 @@ Result<JobPtr> MakeJob(const Request& request, const Source& source) {
 
 Status Query::CheckType(std::int64_t type) {
   if (type >= Request::kSelect && type <= Request::kChecksum) return {};
-  return Status(Code::kUnimplemented, "coprocessor requests of type " + std::to_string(type) +
-                                          " are not supported; there are 103, 104 and 105");
+  return Status(
+      Code::kUnimplemented,
+      fmt::format("coprocessor requests of type {} are not supported; there are 103, 104 and 105",
+                  type));
 }
 
 Result<std::unique_ptr<Query>> Query::Prepare(const Request& request, const Source& source) {

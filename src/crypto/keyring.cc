@@ -1,5 +1,7 @@
 #include "crypto/keyring.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -56,8 +58,8 @@ Result<MasterKeys> ParseMasterKeys(std::string_view text) {
     if (line.empty() || line.starts_with('#')) continue;
     std::optional<std::string> key = FromHex(line);
     if (!key || key->size() != kKeyBytes) {
-      return Status(Code::kInvalidArgument, "line " + std::to_string(number) +
-                                                " is not a key of 64 hexadecimal digits" + remedy);
+      return Status(Code::kInvalidArgument,
+                    fmt::format("line {} is not a key of 64 hexadecimal digits{}", number, remedy));
     }
     keys.push_back(*std::move(key));
   }
@@ -150,8 +152,10 @@ Result<std::optional<FileCipher>> Keyring::CipherOf(std::string_view header) con
   MutexLock lock(mutex_);
   if (parsed->key < keys_.size())
     return std::optional(FileCipher(keys_[parsed->key], parsed->salt));
-  return Status(Code::kCorruption, "it is encrypted with data key " + std::to_string(parsed->key) +
-                                       ", which " + kFileName + " lacks; is that an older copy?");
+  return Status(
+      Code::kCorruption,
+      fmt::format("it is encrypted with data key {}, which {} lacks; is that an older copy?",
+                  parsed->key, kFileName));
 }
 
 bool Keyring::IsHeader(std::string_view bytes) { return ParseFileHeader(bytes).has_value(); }

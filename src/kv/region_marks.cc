@@ -1,5 +1,7 @@
 #include "kv/region_marks.h"
 
+#include <fmt/core.h>
+
 #include "codec/integers.h"
 
 namespace rutile::kv {
@@ -62,7 +64,7 @@ std::string EncodeMarks(const RegionMarks& marks) {
 Result<RegionMarks> DecodeMarks(std::string_view bytes) {
   if (bytes.size() < kTimestampBytes) {
     return Status(Code::kCorruption,
-                  "the safe point of a region has " + std::to_string(bytes.size()) + " bytes");
+                  fmt::format("the safe point of a region has {} bytes", bytes.size()));
   }
   RegionMarks marks{.safe_point = mvcc::Timestamp(codec::DecodeBigEndian64(bytes.data()))};
   bytes.remove_prefix(kTimestampBytes);

@@ -1,5 +1,7 @@
 #include "mvcc/inspect.h"
 
+#include <fmt/core.h>
+
 #include <memory>
 #include <utility>
 
@@ -20,14 +22,13 @@ class Allowance {
   // One more record, of which `bytes` are kept.
   Status Take(std::size_t bytes) {
     if (++records_ > limits_.records) {
-      return Status(
-          Code::kResourceExhausted,
-          "there are more than " + std::to_string(limits_.records) + " records to look at");
+      return Status(Code::kResourceExhausted,
+                    fmt::format("there are more than {} records to look at", limits_.records));
     }
     bytes_ += bytes;
     if (bytes_ > limits_.bytes) {
       return Status(Code::kResourceExhausted,
-                    "the records have more than " + std::to_string(limits_.bytes) + " bytes");
+                    fmt::format("the records have more than {} bytes", limits_.bytes));
     }
     return {};
   }

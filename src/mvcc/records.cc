@@ -1,5 +1,7 @@
 #include "mvcc/records.h"
 
+#include <fmt/core.h>
+
 #include <utility>
 
 #include "codec/integers.h"
@@ -22,9 +24,9 @@ Status NotARecord(std::string_view what) {
 }
 
 Status UnknownField(std::string_view what, char field) {
-  return Status(Code::kFailedPrecondition, std::string(what) + ": field " +
-                                               std::to_string(static_cast<unsigned char>(field)) +
-                                               " is known to a newer build only");
+  return Status(Code::kFailedPrecondition,
+                fmt::format("{}: field {} is known to a newer build only", what,
+                            static_cast<unsigned char>(field)));
 }
 
 void PutAsyncCommit(std::string* out, const Lock& lock) {

@@ -1,5 +1,7 @@
 #include "placement/command.h"
 
+#include <fmt/core.h>
+
 #include <utility>
 
 #include "codec/integers.h"
@@ -206,7 +208,7 @@ Result<Command> DecodeCommand(std::string_view bytes) {
       return command;
     }
     default:
-      return Status(Code::kCorruption, "placement command: unknown kind " + std::to_string(kind));
+      return Status(Code::kCorruption, fmt::format("placement command: unknown kind {}", kind));
   }
   if (!reader.Done()) return Status(Code::kCorruption, "placement command: wrong length");
   return command;

@@ -1,5 +1,7 @@
 #include "placement/command_limits.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <map>
 #include <string>
@@ -52,13 +54,13 @@ TxnShape ShapeOf(const ValueTxn& txn) {
 
 Status CheckLength(const std::string& what, std::size_t bytes, std::size_t limit) {
   if (bytes <= limit) return {};
-  return Status(Code::kInvalidArgument, what + " has " + std::to_string(bytes) +
-                                            " bytes, the limit is " + std::to_string(limit));
+  return Status(Code::kInvalidArgument,
+                fmt::format("{} has {} bytes, the limit is {}", what, bytes, limit));
 }
 
 Status StateIsFull(const std::string& what, std::size_t limit, const std::string& advice) {
-  return Status(Code::kResourceExhausted, what + " have reached their limit of " +
-                                              std::to_string(limit) + " bytes; " + advice);
+  return Status(Code::kResourceExhausted,
+                fmt::format("{} have reached their limit of {} bytes; {}", what, limit, advice));
 }
 
 template <class Map>
@@ -134,9 +136,11 @@ struct ProposalChecker {
     if (state.stores.size() < command_limits::kMaxStores || state.stores.contains(store.id)) {
       return {};
     }
-    return Status(Code::kResourceExhausted,
-                  "the cluster has had " + std::to_string(command_limits::kMaxStores) +
-                      " nodes, which is the limit; restore a backup into a new cluster");
+    return Status(
+        Code::kResourceExhausted,
+        fmt::format(
+            "the cluster has had {} nodes, which is the limit; restore a backup into a new cluster",
+            command_limits::kMaxStores));
   }
 
   // The cost of the other commands does not depend on what a client sends.

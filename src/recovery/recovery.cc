@@ -1,5 +1,7 @@
 #include "recovery/recovery.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <cstdint>
 #include <map>
@@ -88,7 +90,7 @@ class Run {
       keyspaces_.insert(survey.keyspaces.begin(), survey.keyspaces.end());
     }
     if (std::exchange(pending_, pending) != pending) NoteProgress();
-    if (pending > 0) return Waiting(std::to_string(pending) + " replicas are being replaced");
+    if (pending > 0) return Waiting(fmt::format("{} replicas are being replaced", pending));
     is_patient_ = environment_.Now() - progress_at_ < kWaitForReplicas;
     Result<Plan> plan = MakePlan(surveys_, is_patient_ ? Patience::kWait : Patience::kExhausted);
     is_possible_ = plan.ok();
@@ -129,10 +131,10 @@ class Run {
     if (options_.is_confirmed) {
       return environment_.Print("giving up " + JoinNames(options_.lost_nodes));
     }
-    environment_.Print("\n" + std::to_string(lines.size()) + " regions cannot go on without " +
-                       JoinNames(options_.lost_nodes) +
-                       ". Nothing was changed; --yes does it. Then the lost nodes can never return "
-                       "with their data");
+    environment_.Print(
+        fmt::format("\n{} regions cannot go on without {}. Nothing was changed; --yes does it. "
+                    "Then the lost nodes can never return with their data",
+                    lines.size(), JoinNames(options_.lost_nodes)));
   }
 
   void NoteLost() {
@@ -152,7 +154,7 @@ class Run {
         "backup. Skip the kinds of keys that you do not use:");
     // Later backups have the ranges empty.
     const std::string before =
-        " --before " + std::to_string(began_ms_ << client::kTimestampCountBits);
+        fmt::format(" --before {}", began_ms_ << client::kTimestampCountBits);
     for (const std::string& command : commands) {
       environment_.Print(std::string("  ").append(command).append(before));
     }

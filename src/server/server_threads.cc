@@ -1,5 +1,7 @@
 #include "server/server_threads.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <string>
 
@@ -18,7 +20,7 @@ constexpr std::size_t kMaxRegionLoops = 4;
 constexpr std::size_t kCpusPerRegionLoop = 8;
 
 std::string ThreadName(const std::string& pool, std::size_t index) {
-  return index == 0 ? pool : pool + "-" + std::to_string(index);
+  return index == 0 ? pool : fmt::format("{}-{}", pool, index);
 }
 
 std::vector<std::unique_ptr<posix::EventLoop>> NewLoops(const std::string& pool, std::size_t wanted,
@@ -46,7 +48,7 @@ ServerThreads::ServerThreads(std::size_t processors)
       background_("background", kBackgroundNice) {
   for (std::size_t i = 0; i < std::clamp<std::size_t>(processors, 1, kMaxQueryThreads); ++i) {
     queries_.push_back(
-        std::make_unique<posix::ThreadExecutor>("query-" + std::to_string(i), kQueryNice));
+        std::make_unique<posix::ThreadExecutor>(fmt::format("query-{}", i), kQueryNice));
   }
   bulk_loop_.Post([] { posix::RunInBackground(kBackgroundNice); });
 }

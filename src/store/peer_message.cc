@@ -1,5 +1,7 @@
 #include "store/peer_message.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <utility>
 #include <vector>
@@ -435,7 +437,7 @@ Result<PeerMessage> DecodePeerMessage(std::string_view bytes, LogMemory* memory)
                             .term = Term(reader.Varint()),
                             .is_over = reader.Fixed8() != 0};
       break;
-    default: return Status(Code::kCorruption, "peer message: unknown kind " + std::to_string(kind));
+    default: return Status(Code::kCorruption, fmt::format("peer message: unknown kind {}", kind));
   }
   if (!reader.Done()) return Status(Code::kCorruption, "peer message: wrong length");
   return message;

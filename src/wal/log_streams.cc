@@ -1,5 +1,7 @@
 #include "wal/log_streams.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <iterator>
 #include <utility>
@@ -53,11 +55,12 @@ Status CheckFiles(FileSystem& files, const std::string& directory) {
 // all: so of two copies that a crash has left each is as good as the other.
 Result<RegionWrite> WholeLog(Wal& wal, RegionId region, const RegionLog& log) {
   if (log.lost) {
-    return Status(Code::kCorruption,
-                  log.lost->path + " at offset " + std::to_string(log.lost->offset) +
-                      ": entries of region " + ToString(region) +
-                      " are lost, which cannot move to another stream; start with as many streams "
-                      "as before, and the region asks its peers for them");
+    return Status(
+        Code::kCorruption,
+        fmt::format(
+            "{} at offset {}: entries of region {} are lost, which cannot move to another stream; "
+            "start with as many streams as before, and the region asks its peers for them",
+            log.lost->path, log.lost->offset, ToString(region)));
   }
   RegionWrite write{.region = region, .peer = log.peer, .term = log.last.term};
   write.slice.prev = log.base;
@@ -67,11 +70,11 @@ Result<RegionWrite> WholeLog(Wal& wal, RegionId region, const RegionLog& log) {
                             wal.Read(region, write.slice.last().index, log.last.index, kReadBytes));
     for (const Entry& entry : slice.entries) bytes += entry.payload.size();
     if (bytes > kMaxCopyBytes) {
-      return Status(Code::kResourceExhausted,
-                    "the log of region " + ToString(region) + " has more than " +
-                        std::to_string(kMaxCopyBytes) +
-                        " bytes of entries and cannot move to another stream; start with as many "
-                        "streams as before until it is shorter");
+      return Status(
+          Code::kResourceExhausted,
+          fmt::format("the log of region {} has more than {} bytes of entries and cannot move to "
+                      "another stream; start with as many streams as before until it is shorter",
+                      ToString(region), kMaxCopyBytes));
     }
     std::move(slice.entries.begin(), slice.entries.end(), std::back_inserter(write.slice.entries));
   }
@@ -134,7 +137,7 @@ class Mover {
 }  // namespace
 
 std::string StreamDirectory(const std::string& directory, std::size_t stream) {
-  return stream == 0 ? directory : directory + "." + std::to_string(stream);
+  return stream == 0 ? directory : fmt::format("{}.{}", directory, stream);
 }
 
 std::size_t HomeOf(RegionId region, std::size_t streams) { return region.value() % streams; }

@@ -1,5 +1,7 @@
 #include "wal/region_copy.h"
 
+#include <fmt/core.h>
+
 #include <iterator>
 #include <memory>
 #include <optional>
@@ -21,9 +23,10 @@ constexpr std::uint32_t kVersion = 1;
 constexpr std::size_t kPrefixBytes = 16;  // Magic, version, checksum.
 
 Status Damaged(std::uint64_t offset, const std::string& what) {
-  return Status(Code::kCorruption, "at offset " + std::to_string(offset) + ": " + what +
-                                       "; export the region again, or take another copy of the "
-                                       "file");
+  return Status(
+      Code::kCorruption,
+      fmt::format("at offset {}: {}; export the region again, or take another copy of the file",
+                  offset, what));
 }
 
 Status ReadEntries(codec::Reader& reader, std::uint64_t file_bytes, LogSlice* slice) {
@@ -78,16 +81,16 @@ Result<RegionCopy> DecodeRegionCopy(std::string_view bytes) {
   const std::uint32_t crc = reader.Fixed32();
   if (!reader.ok()) return Damaged(bytes.size(), "the file is cut short");
   if (version != kVersion) {
-    return Status(Code::kFailedPrecondition, "at offset 8: written in format " +
-                                                 std::to_string(version) + ", this build knows " +
-                                                 std::to_string(kVersion) +
-                                                 " only: use the newer build");
+    return Status(
+        Code::kFailedPrecondition,
+        fmt::format(
+            "at offset 8: written in format {}, this build knows {} only: use the newer build",
+            version, kVersion));
   }
   const std::string_view body = reader.rest();
   const std::uint64_t size = reader.Fixed64();
   if (!reader.ok() || size > bytes.size()) {
-    return Damaged(bytes.size(),
-                   "the file is cut short; it had " + std::to_string(size) + " bytes");
+    return Damaged(bytes.size(), fmt::format("the file is cut short; it had {} bytes", size));
   }
   if (codec::Crc32c(body) != crc) return Damaged(12, "the file does not verify");
   RegionCopy copy;
@@ -125,11 +128,11 @@ Result<RegionCopy> CopyRegion(FileSystem& files, const std::string& directory, R
                             ReadPiece(*log.segments.at(piece.segment), region, piece));
     for (const Entry& entry : entries) bytes += entry.payload.size();
     if (bytes > kMaxCopyBytes) {
-      return Status(Code::kResourceExhausted,
-                    "the log of region " + ToString(region) + " has more than " +
-                        std::to_string(kMaxCopyBytes) +
-                        " bytes of entries, which cannot be put back in one step; copy the whole "
-                        "data directory instead");
+      return Status(
+          Code::kResourceExhausted,
+          fmt::format("the log of region {} has more than {} bytes of entries, which cannot be put "
+                      "back in one step; copy the whole data directory instead",
+                      ToString(region), kMaxCopyBytes));
     }
     std::move(entries.begin(), entries.end(), std::back_inserter(copy.slice.entries));
   }

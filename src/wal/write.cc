@@ -1,3 +1,5 @@
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <string_view>
 #include <utility>
@@ -152,9 +154,9 @@ Status WalImpl::Write(const std::vector<RegionWrite>& batch) {
     }
   }
   if (payload > options_.max_record_bytes) {
-    return Status(Code::kInvalidArgument, "a batch of " + std::to_string(payload) +
-                                              " bytes is above the limit of max_record_bytes, " +
-                                              std::to_string(options_.max_record_bytes));
+    return Status(Code::kInvalidArgument,
+                  fmt::format("a batch of {} bytes is above the limit of max_record_bytes, {}",
+                              payload, options_.max_record_bytes));
   }
   const bool grows = std::any_of(batch.begin(), batch.end(),
                                  [](const RegionWrite& write) { return !write.slice.empty(); });

@@ -1,5 +1,7 @@
 #include "sim/scenario/cluster/scenario_cluster.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 
 #include "kv/raw/raw_kv.h"
@@ -236,7 +238,7 @@ Status ClusterLevel::Damage(std::size_t node, const std::string& text) {
     const std::size_t at = content.rfind(text);
     if (at == std::string::npos) continue;
     disk.FlipBit(path, at * 8);
-    story_ += "a bit flips in " + path + " at byte " + std::to_string(at) + "\n";
+    story_ += fmt::format("a bit flips in {} at byte {}\n", path, at);
     return {};
   }
   return Failure("the log of " + NameOf(node) + " does not hold \"" + text + "\"");

@@ -1,5 +1,7 @@
 // What operators do to regions: the verbs, and what becomes of such an order.
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <utility>
 #include <variant>
@@ -189,8 +191,8 @@ Status ClusterLevel::Merge(std::size_t node, const std::string& key) {
 
 Status ClusterLevel::SplitOften(std::size_t node, std::uint64_t times) {
   for (std::uint64_t i = 0; i < times; ++i) {
-    const std::string name = "split " + std::to_string(i);
-    RUTILE_RETURN_IF_ERROR(Split(node, "s" + std::to_string(kFirstOfMany + i), name));
+    const std::string name = fmt::format("split {}", i);
+    RUTILE_RETURN_IF_ERROR(Split(node, fmt::format("s{}", kFirstOfMany + i), name));
     world_->RunUntil([&] { return orders_[name] != "waits"; }, kOrderPatience);
     if (orders_[name] != "ok") return Failure(name + ": " + orders_[name]);
   }

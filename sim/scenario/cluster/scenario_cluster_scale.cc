@@ -1,5 +1,7 @@
 // Verbs for clusters with many nodes and regions: hot spots that move, and order at the end.
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <cmath>
 #include <memory>
@@ -45,7 +47,7 @@ std::string Disorder(const schedule::DrawnCluster& drawn) {
   if (replicas.empty()) return "no node serves";
   const auto [least, most] = std::ranges::minmax(replicas);
   if (most - least <= std::max<std::size_t>(most / 20, 6)) return {};
-  return "nodes have from " + std::to_string(least) + " to " + std::to_string(most) + " replicas";
+  return fmt::format("nodes have from {} to {} replicas", least, most);
 }
 
 }  // namespace
@@ -77,7 +79,7 @@ void ClusterLevel::AddScaleVerbs() {
 
 Status ClusterLevel::SplitInto(std::uint64_t regions) {
   const std::vector<std::size_t> all = AllNodes();
-  const auto key_of = [](std::uint64_t n) { return "key-" + std::to_string(kFirstKey + n); };
+  const auto key_of = [](std::uint64_t n) { return fmt::format("key-{}", kFirstKey + n); };
   const Duration limit = world_->Now() + Patience();
   for (std::uint64_t next = 1; next < regions; world_->RunFor(Milliseconds(200))) {
     if (world_->Now() > limit) return Failure("there is no border at " + key_of(next));
@@ -147,7 +149,7 @@ Status ClusterLevel::Rest(Duration span) {
     }
   }
   if (awake.size() <= (hot_spot_ == nullptr ? 0 : kHotRegions)) return {};
-  return Failure("R12: " + std::to_string(awake.size()) + " regions are awake");
+  return Failure(fmt::format("R12: {} regions are awake", awake.size()));
 }
 
 }  // namespace rutile::sim

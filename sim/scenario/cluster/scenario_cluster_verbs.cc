@@ -1,5 +1,7 @@
 // The verbs and conditions of `level: cluster`. `rutile sim --verbs` prints them.
 
+#include <fmt/core.h>
+
 #include <array>
 #include <utility>
 
@@ -18,9 +20,8 @@ template <class T>
 Status ClusterLevel::ReadNumber(ScenarioWords& words, std::uint64_t least, T* number) {
   RUTILE_ASSIGN_OR_RETURN(const std::uint64_t read, words.Number());
   if (read < least || read > kLargest) {
-    return ScenarioWords::Mismatch(
-        "a number from " + std::to_string(least) + " to " + std::to_string(kLargest),
-        std::to_string(read));
+    return ScenarioWords::Mismatch(fmt::format("a number from {} to {}", least, kLargest),
+                                   std::to_string(read));
   }
   *number = static_cast<T>(read);
   return {};

@@ -1,5 +1,7 @@
 #include "sim/scenario/core/reference_model.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -290,7 +292,7 @@ void ScenarioTwin::Compare() {
 }
 
 void ScenarioTwin::Violate(std::size_t node, const std::string& what) {
-  if (violation_.empty()) violation_ = "node " + std::to_string(node) + ": " + what;
+  if (violation_.empty()) violation_ = fmt::format("node {}: {}", node, what);
 }
 
 }  // namespace rutile::sim

@@ -1,5 +1,7 @@
 #include "sim/scenario/core/scenario_core.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 
 #include "base/check.h"
@@ -189,8 +191,7 @@ Status CoreLevel::Elect(std::size_t node, std::optional<std::uint64_t> term) {
   if (!cluster_->raft(node).is_leader()) return Failure(NameOf(node) + " is not elected");
   const std::uint64_t won = cluster_->raft(node).term().value();
   if (term && won != *term) {
-    return Failure(NameOf(node) + " leads term " + std::to_string(won) + ", expected " +
-                   std::to_string(*term));
+    return Failure(fmt::format("{} leads term {}, expected {}", NameOf(node), won, *term));
   }
   return {};
 }
@@ -205,7 +206,7 @@ Status CoreLevel::Begin(std::size_t node, std::uint64_t entries) {
   for (std::size_t id : Group()) {
     cluster_->FlushMachine(id);
     if (cluster_->machine(id).applied.index != Index(entries)) {
-      return Failure(NameOf(id) + " has not applied " + std::to_string(entries) + " entries");
+      return Failure(fmt::format("{} has not applied {} entries", NameOf(id), entries));
     }
   }
   story_ = told_ = {};  // As it always goes.
@@ -303,7 +304,7 @@ Status CoreLevel::Resend(std::size_t from, std::size_t to, std::uint64_t after,
   const Index last = leader.tail().last().index;
   std::optional<LogSlice> slice =
       leader.tail().Read(Index(after), until ? std::min(Index(*until), last) : last, SIZE_MAX);
-  if (!slice) return Failure(NameOf(from) + " cannot read what follows " + std::to_string(after));
+  if (!slice) return Failure(fmt::format("{} cannot read what follows {}", NameOf(from), after));
   Message message{
       .type = MessageType::kAppend, .from = PeerId(from), .to = PeerId(to), .term = leader.term()};
   message.slice = *std::move(slice);

@@ -1,5 +1,7 @@
 // What a scenario of `level: core` can ask.
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -242,7 +244,7 @@ Result<ScenarioCondition> CoreLevel::CompileRead(ScenarioWords& words) {
   std::string due;
   if (words.Take("answers")) {
     RUTILE_ASSIGN_OR_RETURN(const std::uint64_t index, words.Number());
-    due = "answers " + std::to_string(index);
+    due = fmt::format("answers {}", index);
   } else {
     RUTILE_ASSIGN_OR_RETURN(due, words.Word("waits, refused or answers INDEX"));
     if (due != "waits" && due != "refused") {

@@ -1,5 +1,7 @@
 // More verbs of `level: core`: what disks, state machines, power cuts and time do.
 
+#include <fmt/core.h>
+
 #include <utility>
 
 #include "sim/scenario/core/scenario_core.h"
@@ -25,27 +27,26 @@ void CoreLevel::AddDiskVerbs() {
               });
             });
   }
-  AddVerb(
-      "write", "NODE [N|all] [untold]",
-      "the oldest writes in flight reach the disk; `untold`: the core is not told yet",
-      [this](ScenarioWords& words) -> Result<ScenarioAction> {
-        RUTILE_ASSIGN_OR_RETURN(const std::size_t node, words.Node());
-        std::uint64_t count = 1;
-        if (words.PeekIsNumber()) {
-          RUTILE_ASSIGN_OR_RETURN(count, words.Number());
-        }
-        const bool all = words.Take("all");
-        const bool tell = !words.Take("untold");
-        return ScenarioDo([=, this] {
-          const std::size_t there = cluster_->writes_in_flight(node);
-          const std::size_t due = all ? there : count;
-          if (there == 0 || due > there) {
-            return Failure(NameOf(node) + " has " + std::to_string(there) + " writes in flight");
-          }
-          for (std::size_t i = 0; i < due; ++i) CompleteWrite(node, tell);
-          return Status();
-        });
-      });
+  AddVerb("write", "NODE [N|all] [untold]",
+          "the oldest writes in flight reach the disk; `untold`: the core is not told yet",
+          [this](ScenarioWords& words) -> Result<ScenarioAction> {
+            RUTILE_ASSIGN_OR_RETURN(const std::size_t node, words.Node());
+            std::uint64_t count = 1;
+            if (words.PeekIsNumber()) {
+              RUTILE_ASSIGN_OR_RETURN(count, words.Number());
+            }
+            const bool all = words.Take("all");
+            const bool tell = !words.Take("untold");
+            return ScenarioDo([=, this] {
+              const std::size_t there = cluster_->writes_in_flight(node);
+              const std::size_t due = all ? there : count;
+              if (there == 0 || due > there) {
+                return Failure(fmt::format("{} has {} writes in flight", NameOf(node), there));
+              }
+              for (std::size_t i = 0; i < due; ++i) CompleteWrite(node, tell);
+              return Status();
+            });
+          });
   AddVerb("acknowledge", "NODE [first|last|all]",
           "the core is told of writes that were done untold: the oldest, the newest or all",
           [this](ScenarioWords& words) -> Result<ScenarioAction> {

@@ -1,5 +1,7 @@
 #include "backup/repository/catalog.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -106,12 +108,12 @@ Result<std::optional<BackupManifest>> LoadNewestReadableBackup(Repository& repos
 Status CheckOwner(Repository& repository, const Catalog& catalog, std::uint64_t cluster_id) {
   const auto check = [&](const std::optional<BackupManifest>& found, const char* what) {
     if (!found || found->cluster_id() == cluster_id) return Status();
-    return Status(Code::kFailedPrecondition,
-                  repository.storage().location() + " has " + what + " of cluster " +
-                      std::to_string(found->cluster_id()) + ", but this is cluster " +
-                      std::to_string(cluster_id) +
-                      ". Nothing was written. A rebuilt or restored cluster is a new cluster: "
-                      "restore from this location if you need its data, and back up to a new one");
+    return Status(
+        Code::kFailedPrecondition,
+        fmt::format("{} has {} of cluster {}, but this is cluster {}. Nothing was written. A "
+                    "rebuilt or restored cluster is a new cluster: restore from this location if "
+                    "you need its data, and back up to a new one",
+                    repository.storage().location(), what, found->cluster_id(), cluster_id));
   };
   RUTILE_ASSIGN_OR_RETURN(const auto backup, LoadNewestReadableBackup(repository, catalog));
   RUTILE_RETURN_IF_ERROR(check(backup, "backups"));

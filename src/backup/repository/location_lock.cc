@@ -1,5 +1,7 @@
 #include "backup/repository/location_lock.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <condition_variable>
 #include <optional>
@@ -113,8 +115,8 @@ Result<std::optional<LockFile>> FindHolderOrRemoveStale(Storage& storage, Purpos
     }
     if (undecided == nullptr || has_expired) break;
     if (is_first) {
-      options.on_note("waiting up to " + std::to_string(ToMilliseconds(options.expiry) / 1000) +
-                      " s to see whether " + HolderOf(*undecided) + " is still running");
+      options.on_note(fmt::format("waiting up to {} s to see whether {} is still running",
+                                  ToMilliseconds(options.expiry) / 1000, HolderOf(*undecided)));
     }
     std::this_thread::sleep_for(options.renew_every / 10);
     has_expired = clock.Now() >= deadline;

@@ -1,5 +1,7 @@
 #include "backup/repository/prune.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <map>
 #include <optional>
@@ -88,8 +90,8 @@ class Pruner {
       damage = RequireFiles(repository_, ListOf(manifest.spans()), options_.check, options_.work);
       if (damage.ok()) return CheckAreOf(manifest.cluster_id(), dropped);
       if (damage.code() != Code::kCorruption) return damage;
-      options_.work.on_note("warning: backup " + std::to_string(*id) +
-                            " is damaged: " + std::string(damage.message()));
+      options_.work.on_note(
+          fmt::format("warning: backup {} is damaged: {}", *id, damage.message()));
     }
     return Status(Code::kCorruption,
                   "every backup that would be kept is damaged, so nothing was removed; run `rutile "
@@ -102,10 +104,9 @@ class Pruner {
       const Result<BackupManifest> manifest = repository_.LoadBackup(id);
       if (!manifest.ok() || manifest.value().cluster_id() == cluster_id) continue;
       return Status(Code::kFailedPrecondition,
-                    storage_.location() + " has backups of two clusters, " +
-                        std::to_string(manifest.value().cluster_id()) + " and " +
-                        std::to_string(cluster_id) +
-                        ", so nothing was removed; delete the unwanted manifests in backups/");
+                    fmt::format("{} has backups of two clusters, {} and {}, so nothing was "
+                                "removed; delete the unwanted manifests in backups/",
+                                storage_.location(), manifest.value().cluster_id(), cluster_id));
     }
     return {};
   }

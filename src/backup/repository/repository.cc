@@ -1,5 +1,6 @@
 #include "backup/repository/repository.h"
 
+#include <fmt/core.h>
 #include <google/protobuf/util/json_util.h>
 #include <zstd.h>
 
@@ -217,9 +218,9 @@ Result<BackupManifest> Repository::Parse(const std::string& name, const std::str
       }).WithContext(name));
   if (!is_parsed) return Damaged(name, "is no manifest");
   if (manifest.format() <= kEncryptedFormat) return manifest;
-  return Status(Code::kFailedPrecondition, storage_->location() + "/" + name + " has format " +
-                                               std::to_string(manifest.format()) +
-                                               "; use the program that wrote it");
+  return Status(Code::kFailedPrecondition,
+                fmt::format("{}/{} has format {}; use the program that wrote it",
+                            storage_->location(), name, manifest.format()));
 }
 
 Status Repository::SaveAs(const std::string& name, const BackupManifest& manifest) {

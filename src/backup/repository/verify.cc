@@ -1,5 +1,7 @@
 #include "backup/repository/verify.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <map>
 #include <set>
@@ -33,7 +35,7 @@ Status Gather(const Result<BackupManifest>& loaded, SpansToRead* spans,
   clusters->insert(manifest.cluster_id());
   const bool is_segment = manifest.since() != 0;
   const std::string owner = is_segment ? "the archive from " + TimeOf(manifest.since()) + " on"
-                                       : "backup " + std::to_string(manifest.timestamp());
+                                       : fmt::format("backup {}", manifest.timestamp());
   for (const BackupRange& range : manifest.scope()) {
     if (is_segment || Gaps(range, manifest.spans()).empty()) continue;
     verdict->damage.push_back(owner + " does not cover all of its keys");
@@ -79,7 +81,7 @@ Result<Verdict> Verify(Repository& repository, std::optional<std::uint64_t> only
   if (ids.empty()) {
     return Status(Code::kNotFound,
                   repository.storage().location() + " has no " +
-                      (only ? "backup " + std::to_string(*only) : "finished backup"));
+                      (only ? fmt::format("backup {}", *only) : "finished backup"));
   }
   Verdict verdict{.backups = ids.size(), .segments = segments.size()};
   SpansToRead all;
@@ -91,9 +93,8 @@ Result<Verdict> Verify(Repository& repository, std::optional<std::uint64_t> only
     RUTILE_RETURN_IF_ERROR(Gather(repository.LoadSegment(segment), &all, &clusters, &verdict));
   }
   if (clusters.size() > 1) {
-    verdict.damage.push_back("the location mixes the data of clusters " +
-                             std::to_string(*clusters.begin()) + " and " +
-                             std::to_string(*clusters.rbegin()));
+    verdict.damage.push_back(fmt::format("the location mixes the data of clusters {} and {}",
+                                         *clusters.begin(), *clusters.rbegin()));
   }
   if (!only) RUTILE_RETURN_IF_ERROR(CheckLogCoverage(repository, catalog, options, &verdict));
   std::vector<SpanToRead*> spans;

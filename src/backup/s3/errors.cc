@@ -1,5 +1,7 @@
 #include "backup/s3/errors.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <initializer_list>
 #include <string_view>
@@ -71,7 +73,7 @@ std::string AdviceFor(const HttpRequest& request, const HttpResponse& response,
 
 std::string DescribeResponse(const HttpResponse& response) {
   const ErrorDocument error = ErrorIn(response);
-  std::string text = "HTTP " + std::to_string(response.status);
+  std::string text = fmt::format("HTTP {}", response.status);
   if (!error.code.empty()) text += ": " + Printable(error.code);
   if (!error.message.empty()) text += ": " + Printable(error.message, 500);
   return text;

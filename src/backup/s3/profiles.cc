@@ -1,5 +1,7 @@
 #include "backup/s3/profiles.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <cctype>
 
@@ -83,8 +85,9 @@ Status Profiles::Parse(std::string_view text, const std::string& path, bool is_c
     if (separator == std::string_view::npos && is_nested) continue;
     if (separator == std::string_view::npos || section == nullptr) {
       // The line is not quoted, because it may contain a secret.
-      return Status(Code::kInvalidArgument, path + ", line " + std::to_string(number) +
-                                                ": expected [SECTION], then NAME = VALUE");
+      return Status(
+          Code::kInvalidArgument,
+          fmt::format("{}, line {}: expected [SECTION], then NAME = VALUE", path, number));
     }
     std::string name(Trim(line.substr(0, separator)));
     for (char& c : name) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));

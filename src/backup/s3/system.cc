@@ -1,5 +1,6 @@
 #include "backup/s3/system.h"
 
+#include <fmt/core.h>
 #include <sys/wait.h>
 
 #include <cerrno>
@@ -57,7 +58,7 @@ class PosixSystem final : public System {
     if (!bytes.ok() || outcome == 0) return bytes;
     return Status(Code::kFailedPrecondition,
                   WIFEXITED(outcome)
-                      ? "the command exited with code " + std::to_string(WEXITSTATUS(outcome))
+                      ? fmt::format("the command exited with code {}", WEXITSTATUS(outcome))
                       : "the command was killed");
   }
 

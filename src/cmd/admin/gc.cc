@@ -1,3 +1,5 @@
+#include <fmt/core.h>
+
 #include <CLI/CLI.hpp>
 #include <cstdint>
 #include <cstdio>
@@ -24,9 +26,9 @@ struct GcFlags {
 Status CheckGcLife(const std::string& flag, std::int64_t life_ms) {
   if (life_ms >= 1000 && life_ms <= server::kMostGcMillis) return {};
   return Status(Code::kInvalidArgument,
-                flag + " " + std::to_string(life_ms) +
-                    ": 1000 milliseconds to 30 days make sense; transactions that take longer than "
-                    "that have to begin anew");
+                fmt::format("{} {}: 1000 milliseconds to 30 days make sense; transactions that "
+                            "take longer than that have to begin anew",
+                            flag, life_ms));
 }
 
 int Print(const client::GarbageRound& round) {

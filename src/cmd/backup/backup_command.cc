@@ -1,5 +1,7 @@
 // `rutile backup`: docs/operations/backup.md.
 
+#include <fmt/core.h>
+
 #include <CLI/CLI.hpp>
 #include <filesystem>
 #include <map>
@@ -114,8 +116,8 @@ Status CreateBackup(BackupJob& job) {
   options.work = job.work;
   RUTILE_ASSIGN_OR_RETURN(const BackupManifest made,
                           backup::Create(*job.cluster, job.repository, options));
-  job.Say("backup " + std::to_string(made.timestamp()) + " of " + backup::TimeOf(made.timestamp()) +
-          ": " + SizeOf(made));
+  job.Say(fmt::format("backup {} of {}: {}", made.timestamp(), backup::TimeOf(made.timestamp()),
+                      SizeOf(made)));
   const Status recorded =
       backup::RecordBackup(*job.cluster, job.repository.storage().location(), made.timestamp());
   if (!recorded.ok()) {
@@ -174,10 +176,10 @@ Status RestoreBackup(BackupJob& job) {
   options.work = job.work;
   RUTILE_ASSIGN_OR_RETURN(const backup::Restored done,
                           backup::Restore(*job.cluster, job.repository, options));
-  std::string line = "restored " + std::to_string(done.pairs) + " pairs, " + Mebibytes(done.bytes) +
-                     ", as of " + backup::TimeOf(done.at);
+  std::string line = fmt::format("restored {} pairs, {}, as of {}", done.pairs,
+                                 Mebibytes(done.bytes), backup::TimeOf(done.at));
   if (done.at != done.backup) line += "; raw keys as of " + backup::TimeOf(done.backup);
-  if (done.expired > 0) line += "; " + std::to_string(done.expired) + " had expired";
+  if (done.expired > 0) line += fmt::format("; {} had expired", done.expired);
   job.Say(line);
   return {};
 }
@@ -191,9 +193,8 @@ Status VerifyBackups(BackupJob& job) {
                   "found damage or gaps: " + verdict.damage.front() +
                       ". Make a new backup now with `rutile backup create --full`");
   }
-  job.Say("whole: " + std::to_string(verdict.backups) + " backups and " +
-          std::to_string(verdict.segments) + " segments of the archive, " +
-          Mebibytes(verdict.bytes));
+  job.Say(fmt::format("whole: {} backups and {} segments of the archive, {}", verdict.backups,
+                      verdict.segments, Mebibytes(verdict.bytes)));
   return {};
 }
 
@@ -203,9 +204,8 @@ Status PruneBackups(BackupJob& job) {
   options.work = job.work;
   RUTILE_ASSIGN_OR_RETURN(const backup::Pruned pruned, backup::Prune(job.repository, options));
   if (pruned.unfinished) job.progress.Note("removed an unfinished backup");
-  job.Say("removed " + std::to_string(pruned.backups) + " backups, " +
-          std::to_string(pruned.segments) + " segments of the archive and " +
-          std::to_string(pruned.files) + " files");
+  job.Say(fmt::format("removed {} backups, {} segments of the archive and {} files", pruned.backups,
+                      pruned.segments, pruned.files));
   return {};
 }
 

@@ -1,5 +1,6 @@
 #include "cmd/backup/backup_text.h"
 
+#include <fmt/core.h>
 #include <unistd.h>
 
 #include <array>
@@ -70,8 +71,8 @@ std::string Mebibytes(std::uint64_t bytes) {
 
 std::string SizeOf(const BackupManifest& manifest) {
   const Totals totals = TotalsOf(manifest);
-  return std::to_string(totals.pairs) + " pairs, " + Mebibytes(totals.bytes) + "; " +
-         Mebibytes(manifest.written_bytes()) + " written";
+  return fmt::format("{} pairs, {}; {} written", totals.pairs, Mebibytes(totals.bytes),
+                     Mebibytes(manifest.written_bytes()));
 }
 
 Status PrintBackups(backup::Repository& repository, bool as_json) {
@@ -91,9 +92,9 @@ Status PrintBackups(backup::Repository& repository, bool as_json) {
     if (!loaded.ok()) continue;
     const BackupManifest& manifest = loaded.value();
     const std::vector<backup::Segment> chain = backup::SegmentsFrom(id, segments);
-    lines.push_back(std::to_string(id) + "  " + backup::TimeOf(id) +
-                    (manifest.is_full() ? "  full         " : "  incremental  ") +
-                    SizeOf(manifest));
+    lines.push_back(fmt::format("{}  {}{}{}", id, backup::TimeOf(id),
+                                manifest.is_full() ? "  full         " : "  incremental  ",
+                                SizeOf(manifest)));
     // Ids are texts: they have more digits than JSON's readers keep of a number.
     json["backups"].push_back({{"id", std::to_string(id)},
                                {"time", backup::TimeOf(id)},

@@ -1,5 +1,7 @@
 #include "cmd/backup/log_backup_loop.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <thread>
 #include <vector>
@@ -104,8 +106,7 @@ void ArchiveLoop::ReportWait(const Status& error, Duration pause) const {
   std::string line = "warning: the log backup is waiting for " + waiting_for_ + ": " +
                      std::string(error.message()) + " (";
   if (checkpoint_) line += "complete up to " + backup::TimeOf(*checkpoint_) + ", ";
-  options_.on_note(line + "next attempt in " + std::to_string(ToMilliseconds(pause) / 1000) +
-                   " s)");
+  options_.on_note(fmt::format("{}next attempt in {} s)", line, ToMilliseconds(pause) / 1000));
 }
 
 }  // namespace rutile::cmd

@@ -1,3 +1,5 @@
+#include <fmt/core.h>
+
 #include <CLI/CLI.hpp>
 #include <algorithm>
 #include <cstdint>
@@ -114,8 +116,8 @@ class Follower {
   // Returns the last known reason for the delay, as the end of an error message.
   std::string Obstacle() const {
     if (stuck_.empty()) return removal_waits_.empty() ? "" : ": " + removal_waits_;
-    return ": region " + std::to_string(stuck_.front().region) + " does not move because " +
-           stuck_.front().why;
+    return fmt::format(": region {} does not move because {}", stuck_.front().region,
+                       stuck_.front().why);
   }
 
   std::string Pace(const NodeRest& rest, Instant now) const {
@@ -124,8 +126,8 @@ class Follower {
     if (bytes <= rest.bytes || seconds <= 0) return {};
     const double rate = static_cast<double>(bytes - rest.bytes) / seconds;
     const auto to_go = static_cast<std::uint64_t>(static_cast<double>(rest.bytes) / rate);
-    return ", " + FormatSize(static_cast<std::uint64_t>(rate)) + "/s, about " +
-           std::to_string(to_go) + " s to go";
+    return fmt::format(", {}/s, about {} s to go", FormatSize(static_cast<std::uint64_t>(rate)),
+                       to_go);
   }
 
   ClientSession& session_;
@@ -145,8 +147,7 @@ Status Drain(const NodeFlags& flags, ClientSession& session) {
   return Follower(session, flags,
                   [](const std::optional<NodeRest>& rest) {
                     std::optional<std::string> left;
-                    if (rest && rest->leaders > 0)
-                      left = std::to_string(rest->leaders) + " leaders";
+                    if (rest && rest->leaders > 0) left = fmt::format("{} leaders", rest->leaders);
                     return left;
                   })
       .Run();
@@ -158,9 +159,9 @@ Status Remove(const NodeFlags& flags, ClientSession& session) {
                   [](const std::optional<NodeRest>& rest) {
                     std::optional<std::string> left;
                     if (rest) {
-                      left = std::to_string(rest->regions) + " regions with " +
-                             FormatSize(rest->bytes) +
-                             (rest->runs_placement ? " and a part of placement" : "");
+                      left = fmt::format("{} regions with {}{}", rest->regions,
+                                         FormatSize(rest->bytes),
+                                         rest->runs_placement ? " and a part of placement" : "");
                     }
                     return left;
                   })

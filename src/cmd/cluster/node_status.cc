@@ -1,5 +1,7 @@
 #include "cmd/cluster/node_status.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <nlohmann/json.hpp>
 #include <utility>
@@ -20,8 +22,8 @@ void MarkIfForeign(std::uint64_t cluster, MemberAnswer* answer) {
   if (found == cluster) return;
   answer->is_foreign = true;
   answer->status =
-      Status(Code::kFailedPrecondition, "it belongs to another cluster (" + std::to_string(found) +
-                                            "), not to cluster " + std::to_string(cluster));
+      Status(Code::kFailedPrecondition,
+             fmt::format("it belongs to another cluster ({}), not to cluster {}", found, cluster));
 }
 
 // A store that is being replaced shares its address with its successor.
@@ -30,8 +32,7 @@ void MarkIfSuccessor(MemberAnswer* answer) {
   const auto found =
       ParseJson<nlohmann::json>(answer->status.value()).value("store_id", answer->store);
   if (found == answer->store) return;
-  answer->status =
-      Status(Code::kUnavailable, "store " + std::to_string(found) + " has its address now");
+  answer->status = Status(Code::kUnavailable, fmt::format("store {} has its address now", found));
 }
 
 void AddForeignEndpoints(std::uint64_t cluster, const std::vector<std::string>& endpoints,

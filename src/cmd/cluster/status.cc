@@ -1,3 +1,5 @@
+#include <fmt/core.h>
+
 #include <CLI/CLI.hpp>
 #include <algorithm>
 #include <cstdint>
@@ -69,7 +71,7 @@ std::vector<std::string> StatusWarnings(const std::vector<NodeAnswer>& nodes,
   }
   for (const auto& [call, count] : unsupported) {
     warnings.push_back("unsupported call " + call + " was refused " +
-                       (count == 1 ? "once" : std::to_string(count) + " times"));
+                       (count == 1 ? "once" : fmt::format("{} times", count)));
   }
   return warnings;
 }
@@ -187,8 +189,9 @@ int RunStatus(StatusFlags flags) {
     if (flags.hot) {
       PrintHotRanges(shown);
     } else if (!PrintReplicas(shown, flags.choice)) {
-      Fail(Status(Code::kNotFound, "region " + std::to_string(*flags.choice.region) +
-                                       ": no node that answers has a replica of it"));
+      Fail(
+          Status(Code::kNotFound, fmt::format("region {}: no node that answers has a replica of it",
+                                              *flags.choice.region)));
       return kExitUnreachable;
     }
     PrintGarbage(nodes);

@@ -1,5 +1,7 @@
 #include "cmd/kv/copy_pairs.h"
 
+#include <fmt/core.h>
+
 #include <cstddef>
 #include <cstdint>
 #include <cstdio>
@@ -46,7 +48,7 @@ Status PrintPage(RawClient& client, const std::vector<Pair>& pairs, const ScanRe
   RUTILE_ASSIGN_OR_RETURN(const auto times, TimesToLive(client, pairs));
   for (std::size_t i = 0; i < pairs.size(); ++i) {
     // Others have ended meanwhile.
-    if (times[i]) Print(pairs[i], "\t" + std::to_string(*times[i]), request);
+    if (times[i]) Print(pairs[i], fmt::format("\t{}", *times[i]), request);
   }
   return {};
 }
@@ -65,9 +67,9 @@ Status PrintAll(RawClient& client, const ScanRequest& request, Progress* progres
     }
     if (!status.ok()) {
       if (progress->pairs() == 0) return status;
-      return std::move(status).WithContext("after " + std::to_string(progress->pairs()) +
-                                           " pairs, up to the key '" +
-                                           FormatBytes(TextFormat::kEscaped, last) + "'");
+      return std::move(status).WithContext(fmt::format("after {} pairs, up to the key '{}'",
+                                                       progress->pairs(),
+                                                       FormatBytes(TextFormat::kEscaped, last)));
     }
     if (pairs.value().empty()) return FlushOutput();
     for (const Pair& pair : pairs.value()) {
@@ -103,8 +105,8 @@ class PairWriter {
   // What has been written when something goes wrong.
   Status Explain(Status status) const {
     if (written_ == 0) return status;
-    return std::move(status).WithContext("the first " + std::to_string(written_) +
-                                         " pairs are written, and can be written again");
+    return std::move(status).WithContext(
+        fmt::format("the first {} pairs are written, and can be written again", written_));
   }
   std::uint64_t written() const { return written_; }
 

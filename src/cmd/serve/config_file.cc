@@ -1,5 +1,6 @@
 #include "cmd/serve/config_file.h"
 
+#include <fmt/core.h>
 #include <toml++/toml.h>
 
 #include <CLI/CLI.hpp>
@@ -26,9 +27,8 @@ Status ApplyConfigFile(const std::string& path, CLI::App& command) {
   if (!contents.ok()) return contents.status();
   std::string mistakes;
   const auto mistake = [&](const toml::source_region& where, const std::string& what) {
-    mistakes += (mistakes.empty() ? "" : "\n       ") + path + ":" +
-                std::to_string(where.begin.line) + ":" + std::to_string(where.begin.column) + ": " +
-                what;
+    mistakes += fmt::format("{}{}:{}:{}: {}", mistakes.empty() ? "" : "\n       ", path,
+                            where.begin.line, where.begin.column, what);
   };
   toml::table table;
   try {

@@ -1,4 +1,5 @@
 #include <fcntl.h>
+#include <fmt/core.h>
 #include <signal.h>
 #include <sys/prctl.h>
 #include <sys/stat.h>
@@ -45,7 +46,7 @@ struct Node {
   int status_port = 0;
   pid_t pid = -1;
 
-  std::string address() const { return "127.0.0.1:" + std::to_string(port); }
+  std::string address() const { return fmt::format("127.0.0.1:{}", port); }
 };
 
 constexpr const char* kPortsFile = "ports";
@@ -76,7 +77,7 @@ Status CheckPortsAreFree(const std::vector<Node>& nodes) {
   for (const Node& node : nodes) {
     for (const int port : {node.port, node.status_port}) {
       if (FreePort(port).ok()) continue;
-      const Status why = transport::ExplainBindFailure("127.0.0.1:" + std::to_string(port));
+      const Status why = transport::ExplainBindFailure(fmt::format("127.0.0.1:{}", port));
       return Status(Code::kFailedPrecondition,
                     "node " + node.name + " " + std::string(why.message()) +
                         "; stop what uses that port, or choose other ports with --base-port");
@@ -95,7 +96,7 @@ Result<std::vector<Node>> ChoosePorts(const PlaygroundFlags& flags, const std::s
     while (in >> node.name >> node.port >> node.status_port) nodes.push_back(node);
     if (nodes.empty()) return Status(Code::kInvalidArgument, path + ": names no node");
   } else {
-    for (int i = 0; i < flags.nodes; ++i) nodes.push_back({.name = "n" + std::to_string(i + 1)});
+    for (int i = 0; i < flags.nodes; ++i) nodes.push_back({.name = fmt::format("n{}", i + 1)});
   }
   std::set<int> taken;
   std::string lines;
@@ -108,8 +109,7 @@ Result<std::vector<Node>> ChoosePorts(const PlaygroundFlags& flags, const std::s
       RUTILE_ASSIGN_OR_RETURN(node.port, AnotherFreePort(&taken));
       RUTILE_ASSIGN_OR_RETURN(node.status_port, AnotherFreePort(&taken));
     }
-    lines +=
-        node.name + " " + std::to_string(node.port) + " " + std::to_string(node.status_port) + "\n";
+    lines += fmt::format("{} {} {}\n", node.name, node.port, node.status_port);
   }
   RUTILE_RETURN_IF_ERROR(CheckPortsAreFree(nodes));
   posix::PosixFileSystem files(dir);
@@ -124,7 +124,7 @@ std::vector<std::string> ServeArguments(const Node& node, const std::vector<Node
     cluster += (cluster.empty() ? "" : ",") + member.name + "=" + member.address();
   }
   return {"rutile", "serve", "--name", node.name, "--listen", node.address(), "--status-listen",
-          "127.0.0.1:" + std::to_string(node.status_port), "--data", dir + "/" + node.name,
+          fmt::format("127.0.0.1:{}", node.status_port), "--data", dir + "/" + node.name,
           "--cluster", cluster, "--api-version", flags.api_version, "--region-bytes",
           std::to_string(flags.region_bytes),
           // The machine is for other things, too.
@@ -309,8 +309,9 @@ void PrintWhere(const std::vector<Node>& nodes, const std::string& dir, bool eph
 Result<bool> CheckFlags(const PlaygroundFlags& flags) {
   if (flags.nodes < 1 || flags.nodes > 7) return Status(Code::kInvalidArgument, "--nodes: 1 to 7");
   if (flags.base_port < 0 || flags.base_port > 65'000) {
-    return Status(Code::kInvalidArgument, "--base-port " + std::to_string(flags.base_port) +
-                                              ": 1 to 65000, or 0 for any that are free");
+    return Status(
+        Code::kInvalidArgument,
+        fmt::format("--base-port {}: 1 to 65000, or 0 for any that are free", flags.base_port));
   }
   const Result<codec::ApiVersion> api = codec::ParseApiVersion(flags.api_version);
   if (!api.ok()) return api.status().WithContext("--api-version");

@@ -1,5 +1,7 @@
 #include "cmd/serve/serve_flags.h"
 
+#include <fmt/core.h>
+
 #include <CLI/CLI.hpp>
 #include <algorithm>
 #include <cctype>
@@ -40,9 +42,10 @@ std::size_t LeastLogMemory(const store::ReplicaOptions& replica) {
 Status CheckLogMemory(const store::ReplicaOptions& replica) {
   const std::size_t least = LeastLogMemory(replica);
   if (replica.log_memory_bytes >= least) return {};
-  return Status(Code::kInvalidArgument,
-                "--log-memory-bytes " + std::to_string(replica.log_memory_bytes) +
-                    ": at least four times --max-entry-bytes, which is " + std::to_string(least));
+  return Status(
+      Code::kInvalidArgument,
+      fmt::format("--log-memory-bytes {}: at least four times --max-entry-bytes, which is {}",
+                  replica.log_memory_bytes, least));
 }
 
 // Before anything is made on disk. Empty means that there is a default.

@@ -1,6 +1,7 @@
 #include "cmd/serve/tidb.h"
 
 #include <arpa/inet.h>
+#include <fmt/core.h>
 #include <netinet/in.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -57,9 +58,9 @@ Result<std::vector<std::string>> LocalTidb::Prepare(const std::string& endpoints
                                   "--store=tikv",
                                   "--path=" + endpoints,
                                   "--host=127.0.0.1",
-                                  "-P=" + std::to_string(port),
+                                  fmt::format("-P={}", port),
                                   "--status-host=127.0.0.1",
-                                  "--status=" + std::to_string(status_port),
+                                  fmt::format("--status={}", status_port),
                                   "--initialize-sql-file=" + sql,
                                   "--temp-dir=" + dir + "/tidb-temp",
                                   "--log-slow-query=" + dir + "/tidb-slow.log"};

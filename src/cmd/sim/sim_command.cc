@@ -1,3 +1,5 @@
+#include <fmt/core.h>
+
 #include <CLI/CLI.hpp>
 #include <cmath>
 #include <cstdio>
@@ -76,8 +78,7 @@ Result<std::vector<std::uint64_t>> ReadSeeds(const std::string& path) {
     if (line.empty()) continue;
     const Result<std::uint64_t> seed = sim::ParseSeed(line);
     if (!seed.ok()) {
-      return Invalid(path + ":" + std::to_string(number) + ": " +
-                     std::string(seed.status().message()));
+      return Invalid(fmt::format("{}:{}: {}", path, number, seed.status().message()));
     }
     seeds.push_back(seed.value());
   }

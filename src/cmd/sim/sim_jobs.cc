@@ -1,5 +1,6 @@
 #include "cmd/sim/sim_jobs.h"
 
+#include <fmt/core.h>
 #include <poll.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -65,7 +66,7 @@ bool WriteAll(int fd, const std::string& bytes) {
 std::string WordsFor(int status) {
   if (WIFSIGNALED(status))
     return std::string("the process was ended by ") + strsignal(WTERMSIG(status));
-  return "the process ended with code " + std::to_string(WEXITSTATUS(status));
+  return fmt::format("the process ended with code {}", WEXITSTATUS(status));
 }
 
 }  // namespace

@@ -1,5 +1,7 @@
 #include "cmd/sim/sim_run.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <cctype>
 #include <csignal>
@@ -174,8 +176,8 @@ SimReport RunSimulation(const RunFile& run, const SimulationOptions& options,
 }
 
 std::string RepeatLine(std::uint64_t seed, const SimSettings& settings) {
-  std::string line = "rutile sim --seed " + std::to_string(seed);
-  for (const auto& [name, value] : settings) line += " --set " + name + "=" + std::to_string(value);
+  std::string line = fmt::format("rutile sim --seed {}", seed);
+  for (const auto& [name, value] : settings) line += fmt::format(" --set {}={}", name, value);
   return line;
 }
 

@@ -1,3 +1,5 @@
+#include <fmt/core.h>
+
 #include <cstdio>
 #include <string>
 
@@ -55,9 +57,9 @@ Status Import(const WalFlags& flags, wal::RegionCopy* copy) {
   if (!read.ok()) return Status(read.status()).WithContext("--in " + flags.in);
   *copy = std::move(read).value();
   if (flags.region != 0 && copy->region.value() != flags.region) {
-    return Status(Code::kInvalidArgument, "--in " + flags.in + ": it is of region " +
-                                              ToString(copy->region) + ", not of region " +
-                                              std::to_string(flags.region));
+    return Status(Code::kInvalidArgument,
+                  fmt::format("--in {}: it is of region {}, not of region {}", flags.in,
+                              ToString(copy->region), flags.region));
   }
   RUTILE_ASSIGN_OR_RETURN(const StoppedNode node,
                           StoppedNode::Open(flags, posix::PosixFileSystem::Access::kChange));

@@ -1,5 +1,6 @@
 #include "cop/codec/request_parser.h"
 
+#include <fmt/core.h>
 #include <google/protobuf/descriptor.h>
 #include <google/protobuf/io/coded_stream.h>
 #include <google/protobuf/message.h>
@@ -73,9 +74,10 @@ bool AddParseCost(std::string_view bytes, const Descriptor& type, int depth, Par
 Result<ParsedMemory> ParseRequest(std::string_view bytes, MemoryBudget& budget,
                                   google::protobuf::Message* message) {
   const auto malformed = [message] {
-    return Status(Code::kInvalidArgument, "the request is no " + message->GetTypeName() +
-                                              ", or its expressions are nested more than " +
-                                              std::to_string(kMaxRequestDepth) + " deep");
+    return Status(
+        Code::kInvalidArgument,
+        fmt::format("the request is no {}, or its expressions are nested more than {} deep",
+                    message->GetTypeName(), kMaxRequestDepth));
   };
   ParseCost cost;
   if (bytes.size() <= kSmallRequestBytes) {

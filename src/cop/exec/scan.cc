@@ -1,5 +1,7 @@
 #include "cop/exec/scan.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -18,7 +20,7 @@ Result<std::vector<FieldType>> Scan::TypesOf(const ColumnInfos& columns, const C
   constexpr int kMostColumns = 8192;  // Twice of what a table of TiDB's can have.
   if (std::max(columns.size(), primary.size()) > kMostColumns) {
     return Status(Code::kInvalidArgument,
-                  "a scan of more than " + std::to_string(kMostColumns) + " columns");
+                  fmt::format("a scan of more than {} columns", kMostColumns));
   }
   constexpr std::size_t kColumnBytes = 512;
   if (!context.Reserve(static_cast<std::size_t>(columns.size()) * kColumnBytes))
@@ -29,7 +31,7 @@ Result<std::vector<FieldType>> Scan::TypesOf(const ColumnInfos& columns, const C
     const std::int64_t id = column.column_id();
     if (id < kHandleColumn && !IsTableIdColumn(id) && id != kCommitTsColumn) {
       return Status(Code::kUnimplemented,
-                    "the special column " + std::to_string(id) + " is not supported");
+                    fmt::format("the special column {} is not supported", id));
     }
     types.push_back(std::move(type));
   }

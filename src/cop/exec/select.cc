@@ -1,4 +1,6 @@
 // A plan: a scan, operators above it, and the encoding of what comes out.
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <utility>
 #include <vector>
@@ -140,7 +142,7 @@ class SelectJob final : public Job {
 Status SelectJob::Build(const tipb::DAGRequest& plan) {
   if (plan.executors().empty() || plan.executors_size() > kMostExecutors) {
     return Status(Code::kUnimplemented,
-                  "a plan must be a list of 1 to " + std::to_string(kMostExecutors) + " executors");
+                  fmt::format("a plan must be a list of 1 to {} executors", kMostExecutors));
   }
   const tipb::Executor& bottom = plan.executors(0);
   RUTILE_ASSIGN_OR_RETURN(scan_, MakeScan(bottom, context_));
@@ -175,9 +177,9 @@ void SelectJob::SizeBatches(std::size_t columns, const RowCost& cost) {
 Status SelectJob::BuildOutput(const tipb::DAGRequest& plan, const std::vector<FieldType>& types) {
   for (const std::uint32_t place : plan.output_offsets()) {
     if (place >= types.size() || output_.size() >= 2 * types.size()) {
-      return Status(Code::kInvalidArgument, "the output names more than the " +
-                                                std::to_string(types.size()) +
-                                                " columns that there are");
+      return Status(
+          Code::kInvalidArgument,
+          fmt::format("the output names more than the {} columns that there are", types.size()));
     }
     output_.push_back({.place = place, .type = types[place]});
   }

@@ -1,3 +1,5 @@
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <optional>
 #include <utility>
@@ -79,7 +81,7 @@ Result<std::unique_ptr<Scan>> Scan::OfTable(const ColumnInfos& columns, const Co
     ColumnSource source{.id = column.column_id(), .fallback = column.default_val()};
     if (std::string_view rest = source.fallback; !rest.empty() && !TakeDatum(&rest)) {
       return Status(Code::kInvalidArgument,
-                    "the default value of column " + std::to_string(source.id) + " is no datum");
+                    fmt::format("the default value of column {} is no datum", source.id));
     }
     if (source.fallback.empty() && !types[sources.size()].is_not_null) {
       source.fallback.push_back(static_cast<char>(DatumFlag::kNull));

@@ -1,5 +1,7 @@
 #include "cop/expr/expression.h"
 
+#include <fmt/core.h>
+
 #include <optional>
 #include <string>
 
@@ -238,8 +240,9 @@ Result<ExpressionPtr> ExpressionBuilder::BuildColumn(const tipb::Expr& expr) {
   const bool is_word = expr.val().size() == sizeof(Int);
   const auto place = static_cast<std::size_t>(is_word ? DecodeSortedInt(expr.val().data()) : -1);
   if (place >= input_.size()) {
-    return Status(Code::kInvalidArgument, "an expression names a column beyond the " +
-                                              std::to_string(input_.size()) + " that there are");
+    return Status(
+        Code::kInvalidArgument,
+        fmt::format("an expression names a column beyond the {} that there are", input_.size()));
   }
   // The plan may look at it with another collation, or sign.
   Result<FieldType> named = FieldType::Of(expr.field_type());
@@ -288,7 +291,7 @@ Result<ExpressionPtr> ExpressionBuilder::BuildFunction(const tipb::Expr& expr) {
                            metadata.ParseFromString(expr.val()) && metadata.in_union()};
   const auto count = static_cast<std::size_t>(expr.children_size());
   if (!signature->argument(0, count)) {
-    return BadCall(expr.sig(), "does not take " + std::to_string(count) + " arguments");
+    return BadCall(expr.sig(), fmt::format("does not take {} arguments", count));
   }
   for (const tipb::Expr& child : expr.children()) {
     const RowCost before = row_cost_;

@@ -1,4 +1,6 @@
 // CAST between integers, reals, decimals, texts and dates, and from TIME.
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <array>
 #include <cfloat>
@@ -205,8 +207,7 @@ std::optional<Decimal> DecimalToDecimal(const Function& call, const Decimal& num
     if (fitted.scale() != type.scale) fitted = fitted.Rounded(type.scale);
     if (fitted.WholeDigits() > type.length - type.scale) {
       call.context().NoteLoss(
-          SqlError::OutOfRange("DECIMAL", std::string("(") + std::to_string(type.length) + ", " +
-                                              std::to_string(type.scale) + ")"));
+          SqlError::OutOfRange("DECIMAL", fmt::format("({}, {})", type.length, type.scale)));
       const Decimal greatest = Decimal::Greatest(type.length, type.scale);
       fitted = number.is_negative() ? -greatest : greatest;
     } else if (loses) {
@@ -264,7 +265,7 @@ std::optional<Text> TextToText(const Function& call, const Text& text) {
       !is_binary && type.sql == SqlType::kChar && rest.find_first_not_of(" \t\n\r") == Text::npos;
   if (!rest.empty() && !loses_only_blanks) {
     call.context().NoteLoss(
-        {.code = 1406, .message = "Data Too Long, field len " + std::to_string(length)});
+        {.code = 1406, .message = fmt::format("Data Too Long, field len {}", length)});
   }
   return text.substr(0, text.size() - rest.size());
 }

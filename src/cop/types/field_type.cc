@@ -1,5 +1,7 @@
 #include "cop/types/field_type.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <array>
 #include <optional>
@@ -36,7 +38,7 @@ template <class Proto>
 Result<FieldType> TypeOfProto(const Proto& proto, int length, int collation) {
   const std::optional<Kind> kind = KindOfSqlType(proto.tp());
   if (!kind) {
-    return Status(Code::kUnimplemented, "type " + std::to_string(proto.tp()) + " is not supported");
+    return Status(Code::kUnimplemented, fmt::format("type {} is not supported", proto.tp()));
   }
   const auto flags = static_cast<std::uint32_t>(proto.flag());
   constexpr int kMostFractionDigits = 6;

@@ -1,6 +1,7 @@
 #include "cop/types/time_zone.h"
 
 #include <cctz/time_zone.h>
+#include <fmt/core.h>
 
 #include <algorithm>
 #include <cctype>
@@ -44,10 +45,10 @@ Result<TimeZone> TimeZone::Load(const std::string& name, std::int64_t offset) {
   constexpr std::size_t kMaxZoneNames = 2048;
   static ZoneNameLimit limit(kMaxZoneNames);
   if (name != "System" && !limit.Admit(name)) {
-    return Status(Code::kResourceExhausted, "this node has been asked for " +
-                                                std::to_string(kMaxZoneNames) +
-                                                " different time zones and does not load " + name +
-                                                "; use an offset, or restart the node");
+    return Status(Code::kResourceExhausted,
+                  fmt::format("this node has been asked for {} different time zones and does not "
+                              "load {}; use an offset, or restart the node",
+                              kMaxZoneNames, name));
   }
   cctz::time_zone named;
   if (name == "System") {

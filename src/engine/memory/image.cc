@@ -1,5 +1,7 @@
 #include "engine/memory/image.h"
 
+#include <fmt/core.h>
+
 #include "codec/crc64.h"
 #include "codec/integers.h"
 
@@ -38,8 +40,9 @@ Result<Contents> DecodeImage(std::string_view image) {
   const std::uint32_t version = header.Fixed32();
   if (header.ok() && version > kVersion) {
     return Status(Code::kFailedPrecondition,
-                  "an image of version " + std::to_string(version) + "; this build reads up to " +
-                      std::to_string(kVersion) + ": use the build that wrote it, or a newer one");
+                  fmt::format("an image of version {}; this build reads up to {}: use the build "
+                              "that wrote it, or a newer one",
+                              version, kVersion));
   }
   if (!header.ok() || header.rest().size() < kChecksumBytes) {
     return Status(Code::kCorruption, "the image is cut off");

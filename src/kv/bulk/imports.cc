@@ -1,5 +1,7 @@
 #include "kv/bulk/imports.h"
 
+#include <fmt/core.h>
+
 #include <utility>
 #include <variant>
 
@@ -54,9 +56,11 @@ Status Imports::Load::Add(std::string_view key, std::optional<std::string_view> 
   }
   const std::size_t bytes = key.size() + value.value_or("").size() + kPairOverhead;
   if (!charge_.TryGrow(*quota_, bytes)) {
-    return Status(Code::kResourceExhausted,
-                  "ServerIsBusy: the loads that wait to be ingested take " +
-                      std::to_string(quota_->limit_bytes()) + " bytes; send fewer at once");
+    return Status(
+        Code::kResourceExhausted,
+        fmt::format(
+            "ServerIsBusy: the loads that wait to be ingested take {} bytes; send fewer at once",
+            quota_->limit_bytes()));
   }
   if (parts_.empty() || parts_.back().size() + bytes > part_bytes_) parts_.emplace_back();
   std::string* part = &parts_.back();

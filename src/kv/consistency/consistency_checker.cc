@@ -1,5 +1,7 @@
 #include "kv/consistency/consistency_checker.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <string>
 #include <utility>
@@ -226,8 +228,7 @@ std::vector<Problem> ReplicaComparison::Problems() const {
     return !gate || gate->self != one.second;
   });
   if (kept.empty()) return {};
-  const std::string more =
-      kept.size() == 1 ? "" : " and of " + std::to_string(kept.size() - 1) + " more";
+  const std::string more = kept.size() == 1 ? "" : fmt::format(" and of {} more", kept.size() - 1);
   return {{.kind = "history_conflict",
            .what = "on store " + ToString(parts_.store.id()) + ", the data of region " +
                    ToString(kept.begin()->first) + more +

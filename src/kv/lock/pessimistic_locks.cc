@@ -1,6 +1,7 @@
 #include "kv/lock/pessimistic_locks.h"
 
 #include <farmhash.h>
+#include <fmt/core.h>
 
 #include <algorithm>
 #include <utility>
@@ -133,7 +134,7 @@ void PessimisticLocks::End(const PendingPtr& pending, Attempt& attempt,
   if (auto* status = std::get_if<Status>(&ending)) return done(std::move(*status));
   if (attempt.is_refused) {
     return done(store::RegionError(store::ServerIsBusy{
-        .reason = "too many requests wait for locks: " + std::to_string(options_.max_waiters),
+        .reason = fmt::format("too many requests wait for locks: {}", options_.max_waiters),
         .backoff = store::kBusyBackoff}));
   }
   done(std::move(attempt.result));

@@ -1,5 +1,7 @@
 #include "kv/raw/raw_kv.h"
 
+#include <fmt/core.h>
+
 #include "codec/crc64.h"
 #include "codec/keys.h"
 #include "codec/memcomparable.h"
@@ -57,9 +59,9 @@ Result<std::string> Shown(std::string_view stored, bool is_encoded) {
   std::optional<std::string> key = codec::TakeMemcomparable(&rest);
   if (key && rest.empty()) return *std::move(key);
   return Status(Code::kCorruption,
-                "a raw key of " + std::to_string(stored.size()) +
-                    " bytes is not in its comparable form; this node's data is damaged: have it "
-                    "rebuilt from the other replicas");
+                fmt::format("a raw key of {} bytes is not in its comparable form; this node's data "
+                            "is damaged: have it rebuilt from the other replicas",
+                            stored.size()));
 }
 
 // Walks over the live pairs of ranges, one range after the other, in as many turns as it takes.

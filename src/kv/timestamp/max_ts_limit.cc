@@ -1,5 +1,7 @@
 #include "kv/timestamp/max_ts_limit.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <string>
 #include <utility>
@@ -38,8 +40,8 @@ void MaxTsLimit::Verify(mvcc::Timestamp timestamp, Done done) {
     if (has_room) waiters_.push_back({.timestamp = timestamp, .done = std::exchange(done, {})});
   }
   if (has_room) return StartRefresh();
-  done(Status(Code::kUnavailable, "too many requests wait for the timestamp oracle: " +
-                                      std::to_string(options_.max_waiters)));
+  done(Status(Code::kUnavailable, fmt::format("too many requests wait for the timestamp oracle: {}",
+                                              options_.max_waiters)));
 }
 
 bool MaxTsLimit::AllowsFromFollower(mvcc::Timestamp timestamp) {
@@ -118,12 +120,12 @@ Status MaxTsLimit::Rejection(mvcc::Timestamp timestamp,
   // The message starts like TiKV's, so that operators can search for it.
   const std::uint64_t ahead_ms =
       mvcc::PhysicalMillis(timestamp) - mvcc::PhysicalMillis(fresh.value());
-  return Status(Code::kInvalidArgument,
-                "invalid max_ts update: timestamp " + ToString(timestamp) + " is " +
-                    std::to_string(ahead_ms / 1000) + " s ahead of the timestamp oracle (" +
-                    ToString(fresh.value()) + "), and at most " +
-                    std::to_string(ToMilliseconds(options_.max_drift) / 1000) +
-                    " s are allowed; use a timestamp from this cluster's oracle");
+  return Status(
+      Code::kInvalidArgument,
+      fmt::format("invalid max_ts update: timestamp {} is {} s ahead of the timestamp oracle ({}), "
+                  "and at most {} s are allowed; use a timestamp from this cluster's oracle",
+                  ToString(timestamp), ahead_ms / 1000, ToString(fresh.value()),
+                  ToMilliseconds(options_.max_drift) / 1000));
 }
 
 }  // namespace rutile::kv

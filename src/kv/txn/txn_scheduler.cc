@@ -1,5 +1,7 @@
 #include "kv/txn/txn_scheduler.h"
 
+#include <fmt/core.h>
+
 #include <optional>
 #include <utility>
 
@@ -60,7 +62,7 @@ void TxnScheduler::Run(const store::RequestHeader& header, std::vector<std::stri
   if (!admitted) {
     return command.done(store::RegionError(store::ServerIsBusy{
         .reason =
-            "too many commands of transactions are under way: " + std::to_string(RoomFor(header)),
+            fmt::format("too many commands of transactions are under way: {}", RoomFor(header)),
         .backoff = store::kBusyBackoff}));
   }
   RUTILE_SOMETIMES(!admitted->has_keys, "store: a transaction's command waits for another");

@@ -1,5 +1,7 @@
 #include "node/bootstrap/cluster_spec.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <set>
 #include <utility>
@@ -28,7 +30,7 @@ ClusterId IdOf(const ClusterSpec& spec, std::string_view token, bool has_bracket
             (has_brackets ? member.address : WithoutBrackets(member.address));
   }
   // Nodes that began with other replicas must not take each other for members of one cluster.
-  if (spec.replicas != 0) text += "\nreplicas=" + std::to_string(spec.replicas);
+  if (spec.replicas != 0) text += fmt::format("\nreplicas={}", spec.replicas);
   // Nor those that keep other keys.
   if (spec.api != codec::ApiVersion::kV1) text += "\napi=" + std::string(ToString(spec.api));
   // Zero means "no cluster" in the protocol.
@@ -64,7 +66,7 @@ std::string SpellingOf(const HostPort& address) {
   std::string host = address.host;
   for (char& c : host) c = c >= 'A' && c <= 'Z' ? static_cast<char>(c + 'a' - 'A') : c;
   if (host.ends_with('.')) host.pop_back();
-  return host + " " + std::to_string(address.port);
+  return fmt::format("{} {}", host, address.port);
 }
 
 }  // namespace
@@ -97,8 +99,9 @@ Result<ClusterSpec> ClusterSpec::Parse(std::string_view list, std::string_view t
   }
   if (spec.members.empty()) return Bad("", "the list is empty");
   if (spec.members.size() > 7) {
-    return Status(Code::kInvalidArgument, "--cluster: " + std::to_string(spec.members.size()) +
-                                              " nodes; a cluster begins with at most 7");
+    return Status(
+        Code::kInvalidArgument,
+        fmt::format("--cluster: {} nodes; a cluster begins with at most 7", spec.members.size()));
   }
   Number(&spec, token);
   return spec;

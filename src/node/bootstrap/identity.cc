@@ -1,5 +1,7 @@
 #include "node/bootstrap/identity.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <utility>
 #include <vector>
@@ -82,9 +84,9 @@ Result<Identity> LoadIdentity(FileSystem& files) {
   const std::uint32_t format = reader.Fixed32();
   if (format > kDataFormat) {
     return Status(Code::kFailedPrecondition,
-                  "the data directory has format " + std::to_string(format) +
-                      ", this version knows formats up to " + std::to_string(kDataFormat) +
-                      "; start the version that wrote it, or a newer one");
+                  fmt::format("the data directory has format {}, this version knows formats up to "
+                              "{}; start the version that wrote it, or a newer one",
+                              format, kDataFormat));
   }
   Identity identity;
   identity.cluster = ClusterId(reader.Fixed64());

@@ -1,5 +1,7 @@
 #include "node/health/health.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <chrono>
 #include <map>
@@ -25,7 +27,7 @@ std::string NameRegions(const RegionSample& regions) {
   std::string ids;
   for (const RegionId id : regions.ids) ids += (ids.empty() ? "" : ", ") + ToString(id);
   if (regions.count > regions.ids.size()) ids += ", ...";
-  return std::to_string(regions.count) + " regions (" + ids + ")";
+  return fmt::format("{} regions ({})", regions.count, ids);
 }
 
 std::string RegionsHave(const RegionSample& regions) {
@@ -341,7 +343,7 @@ class ProblemCollector {
     } else if (nodes_.staying() >= kMinRedundantVoters &&
                layout.voters.size() < kMinRedundantVoters) {
       Add(problem_kind::kUnderReplicated,
-          "placement has only " + std::to_string(layout.voters.size()) + " of 3 voters",
+          fmt::format("placement has only {} of 3 voters", layout.voters.size()),
           "wait until the other nodes have caught up and are promoted");
     }
   }
@@ -370,7 +372,7 @@ class ProblemCollector {
                        QuoteBoundary(survey.unrouted_start, "the first") + " to " +
                        QuoteBoundary(survey.unrouted_end, "the last");
     if (survey.unrouted_ranges > 1) {
-      what += ", nor " + std::to_string(survey.unrouted_ranges - 1) + " more ranges";
+      what += fmt::format(", nor {} more ranges", survey.unrouted_ranges - 1);
     }
     Add(problem_kind::kKeysUnrouted, std::move(what),
         "start the nodes that are down; if that is impossible, see `rutile recover`");
@@ -396,17 +398,17 @@ class ProblemCollector {
     });
     std::string action = "wait until the missing replicas are created; see `rutile node list`";
     if (nodes_.staying() < wanted) {
-      action = "that takes " + std::to_string(wanted) + " nodes, and the cluster has " +
-               std::to_string(nodes_.staying()) +
-               "; add nodes (`rutile serve --join`), or lower the number (`rutile node replicas`)";
+      action = fmt::format(
+          "that takes {} nodes, and the cluster has {}; add nodes (`rutile serve --join`), or "
+          "lower the number (`rutile node replicas`)",
+          wanted, nodes_.staying());
     } else if (!down.empty()) {
       action = "start " + nodes_.Names(down) +
                "; the replicas of a node that stays down are replaced if another node has room";
     }
     Add(problem_kind::kUnderReplicated,
-        RegionsHave(short_regions) + "only " + std::to_string(fewest) +
-            (most > fewest ? " to " + std::to_string(most) : "") + " of " + std::to_string(wanted) +
-            " replicas",
+        fmt::format("{}only {}{} of {} replicas", RegionsHave(short_regions), fewest,
+                    most > fewest ? fmt::format(" to {}", most) : "", wanted),
         std::move(action));
   }
 
@@ -516,9 +518,8 @@ HealthProblem DescribeFinding(Finding::Kind kind, const RegionSample& regions,
 Problem ClockProblem(const std::string& node, Duration offset) {
   const std::int64_t tenths = (ToMilliseconds(std::chrono::abs(offset)) + 50) / 100;
   return {.kind = problem_kind::kClockOff,
-          .what = "the clock of node " + node + " is " + std::to_string(tenths / 10) + "." +
-                  std::to_string(tenths % 10) + " s" +
-                  (offset > Duration() ? " ahead of" : " behind") + " the others'",
+          .what = fmt::format("the clock of node {} is {}.{} s{} the others'", node, tenths / 10,
+                              tenths % 10, offset > Duration() ? " ahead of" : " behind"),
           .action = "set it right, by NTP for example"};
 }
 

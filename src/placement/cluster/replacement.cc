@@ -1,5 +1,7 @@
 #include "placement/cluster/replacement.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <cstddef>
 
@@ -34,7 +36,7 @@ std::string ListRegions(const std::vector<RegionId>& regions) {
     list += (i == 0 ? "" : ", ") + ToString(regions[i]);
   }
   if (regions.size() <= kMaxListed) return list;
-  return list + " and " + std::to_string(regions.size() - kMaxListed) + " more";
+  return fmt::format("{} and {} more", list, regions.size() - kMaxListed);
 }
 
 }  // namespace

@@ -1,5 +1,7 @@
 #include "placement/etcd/budget.h"
 
+#include <fmt/core.h>
+
 #include <string>
 
 namespace rutile::placement {
@@ -23,11 +25,11 @@ bool ValueBudget::ChargePair(std::size_t key_bytes, std::size_t value_bytes) {
 
 Status ValueBudget::status() const {
   if (!exceeded()) return {};
-  std::string what = "returns or rewrites more than " + std::to_string(limits_.bytes) + " bytes";
+  std::string what = fmt::format("returns or rewrites more than {} bytes", limits_.bytes);
   if (used_.scans > limits_.scans) {
-    what = "scans more than " + std::to_string(limits_.scans) + " ranges";
+    what = fmt::format("scans more than {} ranges", limits_.scans);
   } else if (used_.steps > limits_.steps) {
-    what = "visits more than " + std::to_string(limits_.steps) + " keys";
+    what = fmt::format("visits more than {} keys", limits_.steps);
   }
   return Status(Code::kInvalidArgument, "the request is too expensive: it " + what +
                                             "; use smaller ranges or several requests");

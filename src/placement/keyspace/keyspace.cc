@@ -1,5 +1,7 @@
 #include "placement/keyspace/keyspace.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -41,9 +43,10 @@ Status CheckKeyspaceName(std::string_view name) {
   if (!name.empty() && name.size() <= kMaxNameBytes && std::ranges::all_of(name, IsNameByte)) {
     return {};
   }
-  return Status(Code::kInvalidArgument,
-                "'" + Printable(name) + "' is no name for a keyspace: 1 to " +
-                    std::to_string(kMaxNameBytes) + " letters, digits, '-' and '_' are");
+  return Status(
+      Code::kInvalidArgument,
+      fmt::format("'{}' is no name for a keyspace: 1 to {} letters, digits, '-' and '_' are",
+                  Printable(name), kMaxNameBytes));
 }
 
 bool MayChange(KeyspaceState from, KeyspaceState to) {

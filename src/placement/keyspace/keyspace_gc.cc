@@ -1,5 +1,7 @@
 #include "placement/keyspace/keyspace_gc.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 
 #include "codec/integers.h"
@@ -17,7 +19,7 @@ bool HasKeyspaceLevelGc(const Keyspace& keyspace) {
 }
 
 std::string KeyspaceGcKey(std::uint32_t keyspace) {
-  return "/rutile/keyspace_gc/" + std::to_string(keyspace);
+  return fmt::format("/rutile/keyspace_gc/{}", keyspace);
 }
 
 std::string EncodeKeyspaceGc(const KeyspaceGc& gc) {

@@ -1,5 +1,7 @@
 #include "placement/tso/tso.h"
 
+#include <fmt/core.h>
+
 #include <memory>
 #include <optional>
 #include <string>
@@ -15,8 +17,8 @@ namespace rutile::placement {
 void Tso::GetTimestamps(std::uint32_t count, TimestampDone done) {
   if (count == 0 || count > Timestamp::kMaxLogical) {
     return done(Status(Code::kInvalidArgument,
-                       "a request for " + std::to_string(count) + " timestamps; 1 to " +
-                           std::to_string(Timestamp::kMaxLogical) + " can be had at once"));
+                       fmt::format("a request for {} timestamps; 1 to {} can be had at once", count,
+                                   Timestamp::kMaxLogical)));
   }
   leadership_.Confirm([this, count, done = std::move(done)](
                           const Result<Leadership::Confirmation>& leader) mutable {

@@ -1,5 +1,7 @@
 #include "rpc/admin/membership_calls.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <chrono>
 #include <cstdint>
@@ -38,18 +40,20 @@ std::string WhyNot(const node::Node& node, const placement::State& state,
                    const JoinRequest& request) {
   const std::string api(codec::ToString(node.identity().api));
   if (request.cluster_id() != 0 && request.cluster_id() != node.identity().cluster.value()) {
-    return "its data directory belongs to cluster " + std::to_string(request.cluster_id()) +
-           ", this is cluster " + ToString(node.identity().cluster) +
-           "; give an empty --data to join this one, or --join with a node of the other";
+    return fmt::format(
+        "its data directory belongs to cluster {}, this is cluster {}; give an empty --data to "
+        "join this one, or --join with a node of the other",
+        request.cluster_id(), ToString(node.identity().cluster));
   }
   if (!request.api_version().empty() && request.api_version() != api) {
     return "the cluster has keys of API version " + api + ", and --api-version is " +
            Printable(request.api_version()) + "; leave it out";
   }
   if (!request.is_query() && request.cluster_version() < state.cluster_version) {
-    return "the cluster has version " + std::to_string(state.cluster_version) +
-           ", and this program takes part up to " + std::to_string(request.cluster_version()) +
-           "; run a newer one, without --cluster-version";
+    return fmt::format(
+        "the cluster has version {}, and this program takes part up to {}; run a newer one, "
+        "without --cluster-version",
+        state.cluster_version, request.cluster_version());
   }
   return {};
 }
@@ -71,8 +75,8 @@ std::string FreeName(const std::vector<placement::StoreStatus>& stores) {
   std::set<std::string> taken;
   for (const placement::StoreStatus& store : stores) taken.insert(store.info.name);
   std::size_t number = stores.size() + 1;
-  while (taken.contains("n" + std::to_string(number))) ++number;
-  return "n" + std::to_string(number);
+  while (taken.contains(fmt::format("n{}", number))) ++number;
+  return fmt::format("n{}", number);
 }
 
 // Compares with this machine's clock. The cluster's own time may run ahead of all machines after an
@@ -84,8 +88,9 @@ std::string WarningOf(const std::vector<placement::StoreStatus>& stores, StoreId
   const std::int64_t ahead = static_cast<std::int64_t>(request.wall_ms()) -
                              static_cast<std::int64_t>(posix::PosixClock().WallMillis());
   if (is_own_clock_off || std::abs(ahead) <= kClocksApartMs) return {};
-  return "the clock of this node is " + std::to_string(std::abs(ahead) / 1000) + " s " +
-         (ahead > 0 ? "ahead of" : "behind") + " the cluster's: set it right, by NTP for example";
+  return fmt::format(
+      "the clock of this node is {} s {} the cluster's: set it right, by NTP for example",
+      std::abs(ahead) / 1000, ahead > 0 ? "ahead of" : "behind");
 }
 
 std::string WhyNotUnencrypted(const std::vector<placement::StoreStatus>& stores) {

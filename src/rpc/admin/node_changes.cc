@@ -1,5 +1,7 @@
 #include "rpc/admin/node_changes.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <cstddef>
 #include <optional>
@@ -51,12 +53,12 @@ std::string WhyNot(const Placement& placement, const std::vector<StoreStatus>& s
   }
   const std::uint64_t replicas = placement.replicas();
   if (state != StoreState::kLeaving || others >= replicas) return {};
-  return "regions have " + std::to_string(replicas) + " replicas, and only " +
-         std::to_string(others) +
-         " other nodes are there to have them: let another node join first (`rutile node replace " +
-         node.info.name + " NEW` waits for it), or have fewer replicas (`rutile node replicas`). " +
-         "If its disk is lost, start an empty node with `rutile serve --name " + node.info.name +
-         " --join ADDRESS`, which replaces it";
+  return fmt::format(
+      "regions have {} replicas, and only {} other nodes are there to have them: let another node "
+      "join first (`rutile node replace {} NEW` waits for it), or have fewer replicas (`rutile "
+      "node replicas`). If its disk is lost, start an empty node with `rutile serve --name {} "
+      "--join ADDRESS`, which replaces it",
+      replicas, others, node.info.name, node.info.name);
 }
 
 void Execute(Placement& placement, placement::Command command, UniqueFunction<void(Status)> done) {
@@ -135,8 +137,8 @@ void SetNodeState(Placement& placement, const std::string& node, StoreState stat
 void SetReplicas(Placement& placement, std::uint64_t replicas, UniqueFunction<void(Status)> done) {
   constexpr std::uint64_t kMost = placement::kMaxReplicas;
   if (replicas == 0 || replicas > kMost) {
-    return done(Status(Code::kInvalidArgument, "a region has 1 to " + std::to_string(kMost) +
-                                                   " replicas, not " + std::to_string(replicas)));
+    return done(Status(Code::kInvalidArgument,
+                       fmt::format("a region has 1 to {} replicas, not {}", kMost, replicas)));
   }
   Execute(placement, placement::SetReplicas{replicas},
           [&placement, done = std::move(done)](const Status& set) mutable {

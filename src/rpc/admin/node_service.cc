@@ -1,5 +1,7 @@
 #include "rpc/admin/node_service.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <string>
 #include <utility>
@@ -82,13 +84,12 @@ void NodeService::ChangeMembers(const ChangeMembersRequest& request,
   const bool is_rebuild =
       request.steps_size() == 1 && request.steps(0).kind() == MemberStep::REMOVE;
   if (RegionId(request.region_id()) < store::kFirstUserRegion && !is_rebuild) {
-    response->set_error("region " + std::to_string(request.region_id()) +
-                        " keeps the members that the cluster chooses for placement");
+    response->set_error(fmt::format(
+        "region {} keeps the members that the cluster chooses for placement", request.region_id()));
     return done();
   }
   if (request.steps_size() > kMaxMemberSteps) {
-    response->set_error("a membership change has at most " + std::to_string(kMaxMemberSteps) +
-                        " steps");
+    response->set_error(fmt::format("a membership change has at most {} steps", kMaxMemberSteps));
     return done();
   }
   std::vector<store::MemberStep> steps;

@@ -1,5 +1,7 @@
 #include "rpc/admin/replacement_guard.h"
 
+#include <fmt/core.h>
+
 #include <optional>
 #include <set>
 #include <string>
@@ -47,9 +49,9 @@ Status ReplacementGuard::Check(const std::vector<placement::StoreStatus>& replac
     const std::string name = store.info.name + " (store " + ToString(store.info.id) + ")";
     if (SilenceOf(store) < kMinSilenceToReplace) {
       return Status(Code::kUnavailable,
-                    "node " + name + " has this name or address and may still be running; it is " +
-                        "replaced when it has been silent for " +
-                        std::to_string(ToMilliseconds(kMinSilenceToReplace) / 1000) + " s");
+                    fmt::format("node {} has this name or address and may still be running; it is "
+                                "replaced when it has been silent for {} s",
+                                name, ToMilliseconds(kMinSilenceToReplace) / 1000));
     }
     ids.insert(store.info.id);
     described += (described.empty() ? "" : " and ") + name;

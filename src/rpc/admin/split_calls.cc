@@ -1,5 +1,7 @@
 #include "rpc/admin/split_calls.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <atomic>
 #include <cstddef>
@@ -250,7 +252,7 @@ void RegisterSplitCalls(placement::Placement& placement,
         response->set_region_id(request.region_id());
         if (!placement.regions().FindRoute(RegionId(request.region_id()))) {
           SetHeaderError(pdpb::REGION_NOT_FOUND,
-                         "there is no region " + std::to_string(request.region_id()), response);
+                         fmt::format("there is no region {}", request.region_id()), response);
         } else {
           DescribeOperator(placement, RegionId(request.region_id()), response);
         }

@@ -1,5 +1,7 @@
 #include "rpc/http/content_coding.h"
 
+#include <fmt/core.h>
+
 #define ZLIB_CONST
 #include <zlib.h>
 
@@ -67,8 +69,9 @@ std::optional<HttpResponse> DecompressRequest(std::size_t max_bytes, HttpRequest
     const Result<std::size_t> used = inflater.Step(rest, &body);
     if (!used.ok() || (used.value() == 0 && body.size() == before)) break;
     if (body.size() > max_bytes) {
-      return HttpMessage(413, "the request's decompressed body exceeds the limit of " +
-                                  std::to_string(max_bytes) + " bytes");
+      return HttpMessage(
+          413,
+          fmt::format("the request's decompressed body exceeds the limit of {} bytes", max_bytes));
     }
     rest.remove_prefix(used.value());
   }

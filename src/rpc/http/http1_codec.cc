@@ -1,5 +1,7 @@
 #include "rpc/http/http1_codec.h"
 
+#include <fmt/core.h>
+
 // Beast 1.81 asserts that a last chunk has five bytes, although it handles a shorter prefix of one
 // correctly. A client must not be able to trigger an assertion.
 #define BOOST_DISABLE_ASSERTS
@@ -63,7 +65,7 @@ class Http1Parser::Impl final : public beast::http::basic_parser</*isRequest=*/t
 
   void RejectSize(const std::string& part, std::size_t limit) {
     rejection_ = HttpMessage(
-        413, "the request's " + part + " exceeds the limit of " + std::to_string(limit) + " bytes");
+        413, fmt::format("the request's {} exceeds the limit of {} bytes", part, limit));
   }
 
   void on_request_impl(beast::http::verb /*verb*/, Text method, Text target, int version,
@@ -127,10 +129,10 @@ const HttpResponse& Http1Parser::rejection() const { return impl_->rejection(); 
 std::string EncodeHttp1Head(const HttpResponse& response) {
   const beast::string_view reason = beast::http::obsolete_reason(
       beast::http::int_to_status(static_cast<unsigned>(response.status)));
-  std::string head = "HTTP/1.1 " + std::to_string(response.status) + " ";
+  std::string head = fmt::format("HTTP/1.1 {} ", response.status);
   head.append(reason.data(), reason.size());
   head += "\r\nConnection: close\r\nContent-Type: " + response.content_type;
-  head += "\r\nContent-Length: " + std::to_string(response.body.size());
+  head += fmt::format("\r\nContent-Length: {}", response.body.size());
   for (const auto& [name, value] : response.headers) {
     head.append("\r\n").append(name).append(": ").append(value);
   }

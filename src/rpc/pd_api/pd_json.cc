@@ -1,5 +1,7 @@
 #include "rpc/pd_api/pd_json.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <array>
 #include <cstddef>
@@ -81,9 +83,9 @@ Json StoreJson(const schedule::DrawnCluster& drawn, const StoreStatus& store,
   const auto place = drawn.places.find(store.info.id);
   const schedule::DrawnCluster::Share share =
       place == drawn.places.end() ? schedule::DrawnCluster::Share() : drawn.shares[place->second];
-  Json status = {{"capacity", std::to_string(store.news.free_mib + share.mib) + "MiB"},
-                 {"available", std::to_string(store.news.free_mib) + "MiB"},
-                 {"used_size", std::to_string(share.mib) + "MiB"},
+  Json status = {{"capacity", fmt::format("{}MiB", store.news.free_mib + share.mib)},
+                 {"available", fmt::format("{}MiB", store.news.free_mib)},
+                 {"used_size", fmt::format("{}MiB", share.mib)},
                  {"leader_count", share.leaders},
                  {"leader_weight", 1},
                  {"leader_score", share.leaders},
@@ -237,7 +239,7 @@ std::string PdLabelRules(const schedule::SchedulingRules& rules, std::uint64_t n
   for (const auto& [id, pause] : rules.pauses) {
     const std::uint64_t left_ms = pause.expires_at_ms - std::min(pause.expires_at_ms, now_ms);
     const Json label = {
-        {"key", "schedule"}, {"value", "deny"}, {"ttl", std::to_string(left_ms) + "ms"}};
+        {"key", "schedule"}, {"value", "deny"}, {"ttl", fmt::format("{}ms", left_ms)}};
     Json ranges = Json::array();
     for (const KeyRange& range : pause.ranges) {
       ranges.push_back(

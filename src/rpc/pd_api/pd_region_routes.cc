@@ -1,5 +1,7 @@
 // PD's routes that say where regions are.
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <charconv>
 #include <cstdint>
@@ -48,8 +50,7 @@ Result<HttpResponse> GetRegionById(const placement::Placement& placement,
   if (id == 0) return HttpMessage(400, "[PD:region:ErrRegionInvalidID]invalid region id");
   const std::optional<placement::Route> route = placement.regions().FindRoute(RegionId(id));
   if (route) return HttpResponse{.body = PdRegion(placement, *route)};
-  return HttpMessage(404,
-                     "[PD:region:ErrRegionNotFound]region " + std::to_string(id) + " not found");
+  return HttpMessage(404, fmt::format("[PD:region:ErrRegionNotFound]region {} not found", id));
 }
 
 Result<HttpResponse> GetRegionByKey(const placement::Placement& placement,

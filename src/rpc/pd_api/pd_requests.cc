@@ -1,5 +1,7 @@
 #include "rpc/pd_api/pd_requests.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <array>
 #include <charconv>
@@ -25,8 +27,8 @@ Status NoPlacementPolicies() {
 Result<BodyJson> ParseBody(std::string_view body, BodyJson::value_t type) {
   BodyJson json = ParseJson<BodyJson>(body);
   if (json.type() == type) return Result<BodyJson>(std::move(json));
-  return MalformedBody(std::string("the body must be a JSON ") + BodyJson(type).type_name() +
-                       " that is nested at most " + std::to_string(kMaxJsonDepth) + " deep");
+  return MalformedBody(fmt::format("the body must be a JSON {} that is nested at most {} deep",
+                                   BodyJson(type).type_name(), kMaxJsonDepth));
 }
 
 // Returns null if the member is absent, or if `object` is not an object.
@@ -49,8 +51,7 @@ Result<std::string> IdMember(const BodyJson& object, const char* name) {
   constexpr std::size_t kMaxIdBytes = 1024;
   RUTILE_ASSIGN_OR_RETURN(std::string id, StringMember(object, name));
   if (!id.empty() && id.size() <= kMaxIdBytes) return id;
-  return MalformedBody(std::string("'") + name + "' must have 1 to " + std::to_string(kMaxIdBytes) +
-                       " bytes");
+  return MalformedBody(fmt::format("'{}' must have 1 to {} bytes", name, kMaxIdBytes));
 }
 
 Result<std::int64_t> IndexMember(const BodyJson& object) {
@@ -228,7 +229,7 @@ Result<std::optional<std::uint64_t>> ParseScheduleConfig(std::string_view body) 
   if (limit.is_null()) return std::optional<std::uint64_t>();
   constexpr std::uint64_t kMaxLimit = 4096;
   if (!limit.is_number_unsigned() || limit.get<std::uint64_t>() > kMaxLimit) {
-    return MalformedBody("merge-schedule-limit must be 0 to " + std::to_string(kMaxLimit));
+    return MalformedBody(fmt::format("merge-schedule-limit must be 0 to {}", kMaxLimit));
   }
   return std::optional(limit.get<std::uint64_t>());
 }
@@ -252,8 +253,7 @@ Result<NewKeyspace> ParseNewKeyspace(std::string_view body) {
   // Every node keeps all keyspaces in memory, and never removes one.
   constexpr std::size_t kMaxBytes = std::size_t{16} << 10;
   if (body.size() > kMaxBytes) {
-    return MalformedBody("a keyspace's name and config may take " + std::to_string(kMaxBytes) +
-                         " bytes");
+    return MalformedBody(fmt::format("a keyspace's name and config may take {} bytes", kMaxBytes));
   }
   RUTILE_ASSIGN_OR_RETURN(const BodyJson json, ParseBody(body, BodyJson::value_t::object));
   NewKeyspace keyspace;

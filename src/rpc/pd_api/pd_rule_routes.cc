@@ -3,6 +3,8 @@
 // Rutile has no placement rules or affinity groups. Adding one fails, and deleting one succeeds
 // because it is then absent, as in PD. The rest is kept in schedule::SchedulingRules.
 
+#include <fmt/core.h>
+
 #include <functional>
 #include <optional>
 #include <set>
@@ -43,9 +45,10 @@ Result<HttpResponse> UpdateRules(node::Node& node,
     placement::CompareAndPutValue put{.key = SchedulingRules::kKey,
                                       .value = schedule::EncodeSchedulingRules(after)};
     if (put.value->size() > SchedulingRules::kMaxEncodedBytes) {
-      return HttpMessage(400, "the scheduling rules would exceed " +
-                                  std::to_string(SchedulingRules::kMaxEncodedBytes) +
-                                  " bytes; delete some label rules first");
+      return HttpMessage(
+          400,
+          fmt::format("the scheduling rules would exceed {} bytes; delete some label rules first",
+                      SchedulingRules::kMaxEncodedBytes));
     }
     if (const auto stored = state->values.Find(put.key)) put.expected = stored->value;
     RUTILE_ASSIGN_OR_RETURN(const std::string replaced, AwaitCommand(node.placement(), put));

@@ -1,5 +1,7 @@
 #include "rpc/peer/peer_transport.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <atomic>
 #include <deque>
@@ -217,17 +219,17 @@ class PeerTransport::Incoming final : public transport::TypedStreamHandler<PeerB
   Status Check(const PeerBatch& batch) const {
     const PeerTransportOptions& options = shared_->options;
     const std::string who =
-        "store " + std::to_string(batch.from_store()) + " at " + from_ + " sends messages ";
+        fmt::format("store {} at {} sends messages ", batch.from_store(), from_);
     if (batch.cluster_id() != options.cluster.value()) {
       options.on_other_cluster(ClusterId(batch.cluster_id()), from_);
       return Status(Code::kFailedPrecondition,
-                    who + "of cluster " + std::to_string(batch.cluster_id()) +
-                        " to a node of cluster " + ToString(options.cluster));
+                    fmt::format("{}of cluster {} to a node of cluster {}", who, batch.cluster_id(),
+                                ToString(options.cluster)));
     }
     if (batch.to_store() != options.self.value()) {
-      return Status(Code::kFailedPrecondition, who + "for store " +
-                                                   std::to_string(batch.to_store()) + " to store " +
-                                                   ToString(options.self));
+      return Status(
+          Code::kFailedPrecondition,
+          fmt::format("{}for store {} to store {}", who, batch.to_store(), ToString(options.self)));
     }
     if (!shared_->started.load(std::memory_order_acquire)) {
       return Status(Code::kUnavailable, "the store does not take messages yet");

@@ -1,5 +1,7 @@
 #include "rpc/server/connection_limit.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -57,9 +59,9 @@ void ConnectionLimit::Leave() {
 Status ConnectionLimit::Refuse(const std::string& peer, Instant now) {
   Note(peer, now);
   return Status(Code::kUnavailable,
-                "this node has " + std::to_string(most_ - for_nodes_) +
-                    " connections open and takes no more; close some, or raise its limit of open "
-                    "files (ulimit -n)");
+                fmt::format("this node has {} connections open and takes no more; close some, or "
+                            "raise its limit of open files (ulimit -n)",
+                            most_ - for_nodes_));
 }
 
 void ConnectionLimit::Note(const std::string& peer, Instant now) {
@@ -73,9 +75,10 @@ void ConnectionLimit::Note(const std::string& peer, Instant now) {
     count = std::exchange(untold_, 0);
   }
   if (log_ == nullptr) return;
-  log_("connections are refused: " + std::to_string(count_.load(std::memory_order_relaxed)) +
-       " are open, which is what the limit of open files allows (ulimit -n); " +
-       std::to_string(count) + " refused since the last such line, the last one from " + peer);
+  log_(
+      fmt::format("connections are refused: {} are open, which is what the limit of open files "
+                  "allows (ulimit -n); {} refused since the last such line, the last one from {}",
+                  count_.load(std::memory_order_relaxed), count, peer));
 }
 
 }  // namespace rutile::rpc

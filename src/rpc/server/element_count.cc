@@ -1,5 +1,6 @@
 #include "rpc/server/element_count.h"
 
+#include <fmt/core.h>
 #include <google/protobuf/descriptor.h>
 #include <google/protobuf/io/coded_stream.h>
 #include <google/protobuf/message.h>
@@ -85,8 +86,8 @@ Status CheckElementCount(const transport::Message& prototype, std::string_view e
                        encoded, 0);
   if (!counter.exceeded()) return {};
   return Status(Code::kResourceExhausted,
-                "the " + prototype.GetTypeName() + " is malformed or has more than " +
-                    std::to_string(max_elements) + " elements; send fewer at once");
+                fmt::format("the {} is malformed or has more than {} elements; send fewer at once",
+                            prototype.GetTypeName(), max_elements));
 }
 
 }  // namespace rutile::rpc

@@ -1,5 +1,6 @@
 #include "rpc/server/server_connection.h"
 
+#include <fmt/core.h>
 #include <google/protobuf/arena.h>
 #include <google/protobuf/message_lite.h>
 
@@ -53,7 +54,7 @@ Status Decode(std::string_view bytes, std::size_t max_elements, transport::Messa
   RUTILE_RETURN_IF_ERROR(CheckElementCount(*message, bytes, max_elements));
   if (message->ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) return Status();
   return Status(Code::kInternal,
-                std::to_string(bytes.size()) + " bytes that are not a " + message->GetTypeName());
+                fmt::format("{} bytes that are not a {}", bytes.size(), message->GetTypeName()));
 }
 
 // One unary call between its request and its answer. The stream and the duty to answer share it.

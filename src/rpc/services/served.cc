@@ -1,5 +1,7 @@
 #include "rpc/services/served.h"
 
+#include <fmt/core.h>
+
 namespace rutile::rpc {
 namespace {
 
@@ -13,8 +15,8 @@ std::string NotServed(kvrpcpb::APIVersion asked, const char* why) {
 std::optional<std::string> Unserved(const kvrpcpb::Context& context, const Served& served,
                                     codec::KeyMode mode) {
   if (context.cluster_id() != 0 && context.cluster_id() != served.cluster.value()) {
-    return "the request is for cluster " + std::to_string(context.cluster_id()) +
-           ", this is cluster " + ToString(served.cluster);
+    return fmt::format("the request is for cluster {}, this is cluster {}", context.cluster_id(),
+                       ToString(served.cluster));
   }
   const kvrpcpb::APIVersion asked = context.api_version();
   if (served.api == codec::ApiVersion::kV2) {

@@ -1,5 +1,7 @@
 #include "rpc/status/http_status.h"
 
+#include <fmt/core.h>
+
 #include <future>
 #include <string>
 #include <utility>
@@ -40,7 +42,7 @@ HttpResponse AnswerProfile(const HttpExtras::Profile& profile, const HttpRequest
   constexpr std::uint64_t kMaxSeconds = 300;
   const auto seconds = ParseUnsignedParam("seconds", request.Param("seconds").value_or("10"));
   if (!seconds.ok() || seconds.value() < 1 || seconds.value() > kMaxSeconds) {
-    return PlainText(400, "seconds: give 1 to " + std::to_string(kMaxSeconds) + "\n");
+    return PlainText(400, fmt::format("seconds: give 1 to {}\n", kMaxSeconds));
   }
   Result<std::string> taken = profile(Seconds(static_cast<std::int64_t>(seconds.value())));
   if (!taken.ok()) return PlainText(503, std::string(taken.status().message()) + "\n");

@@ -1,5 +1,7 @@
 #include "schedule/balance/balancer.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <iterator>
 #include <memory>
@@ -383,7 +385,7 @@ void Balancer::RemoveOrphanedLearners(DrawnCluster* drawn) {
 }
 
 void Balancer::ReportStuck(std::vector<Problem> problems) {
-  const auto key = [](std::size_t i) { return "stuck operation " + std::to_string(i); };
+  const auto key = [](std::size_t i) { return fmt::format("stuck operation {}", i); };
   for (std::size_t i = problems.size(); i < stuck_; ++i) parts_.problems.Clear(key(i));
   stuck_ = problems.size();
   for (std::size_t i = 0; i < stuck_; ++i) parts_.problems.Set(key(i), std::move(problems[i]));

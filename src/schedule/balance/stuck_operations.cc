@@ -1,5 +1,7 @@
 #include "schedule/balance/stuck_operations.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <chrono>
 #include <cstddef>
@@ -16,7 +18,7 @@ void AppendClause(const std::string& clause, std::string* list) {
 }
 
 std::string WholeSeconds(Duration duration) {
-  return std::to_string(std::chrono::duration_cast<std::chrono::seconds>(duration).count()) + " s";
+  return fmt::format("{} s", std::chrono::duration_cast<std::chrono::seconds>(duration).count());
 }
 
 }  // namespace
@@ -162,8 +164,8 @@ std::string StuckOperations::WhyEmptyNodeStays(StoreIndex store, bool is_placeme
   }
   const placement::NodeNews& news = drawn_.stores[store].news;
   if (news.replicas.value_or(0) > 0 && !IsBlocked(news.disk)) {
-    return "it has not reported that it has deleted its last " + std::to_string(*news.replicas) +
-           " replicas";
+    return fmt::format("it has not reported that it has deleted its last {} replicas",
+                       *news.replicas);
   }
   return "the leader of each region has to confirm that it does not need the node";
 }
@@ -213,8 +215,8 @@ std::optional<Problem> StuckOperations::StuckMoves() const {
   if (count == 0) return std::nullopt;
   return Problem{.kind = "operation_stuck",
                  .what = count == 1 ? "a replica move is stuck in " + example
-                                    : std::to_string(count) +
-                                          " replica moves are stuck, for example in " + example,
+                                    : fmt::format("{} replica moves are stuck, for example in {}",
+                                                  count, example),
                  .action =
                      "`rutile node list` gives the reason for each move; check the nodes "
                      "that it names"};

@@ -1,5 +1,7 @@
 #include "server/bootstrap/election_timeout_file.h"
 
+#include <fmt/core.h>
+
 #include <charconv>
 #include <cstdint>
 #include <string>
@@ -45,7 +47,7 @@ Status AwaitEarlierPromises(FileSystem& files, Duration timeout, const Clock& cl
 Status SaveElectionTimeout(FileSystem& files, Duration timeout) {
   if (LoadElectionTimeout(files) == timeout) return {};
   return WriteFileAtomically(files, ".", kElectionTimeoutFile,
-                             std::to_string(ToMilliseconds(timeout)) + "\n");
+                             fmt::format("{}\n", ToMilliseconds(timeout)));
 }
 
 }  // namespace rutile::server

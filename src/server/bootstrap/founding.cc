@@ -1,5 +1,7 @@
 #include "server/bootstrap/founding.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <memory>
 #include <set>
@@ -303,9 +305,10 @@ bool FoundingSession::IsOwnCluster(const IdentifyResponse& member) const {
 void FoundingSession::TakeMember(const std::string& address, const IdentifyResponse& answer,
                                  FoundingSurvey* survey) {
   if (!IsOwnCluster(answer)) {
-    survey->remarks += ". The node at " + address + " belongs to cluster " +
-                       std::to_string(answer.cluster_id()) +
-                       ", which has another list or token; to become a member of it, use --join";
+    survey->remarks += fmt::format(
+        ". The node at {} belongs to cluster {}, which has another list or token; to become a "
+        "member of it, use --join",
+        address, answer.cluster_id());
     return;
   }
   // Store ids and initial regions follow from the list, so only the original one may use them.

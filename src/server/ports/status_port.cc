@@ -1,5 +1,7 @@
 #include "server/ports/status_port.h"
 
+#include <fmt/core.h>
+
 #include <functional>
 
 #include "base/host_port.h"
@@ -34,7 +36,7 @@ std::string ReachableAddress(const std::string& listen, std::uint16_t port,
                              const std::string& node_address) {
   std::string host(SplitHostPort(listen).host);
   if (host == "0.0.0.0" || host == "[::]") host = SplitHostPort(node_address).host;
-  return host + ":" + std::to_string(port);
+  return fmt::format("{}:{}", host, port);
 }
 
 }  // namespace rutile::server

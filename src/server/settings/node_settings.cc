@@ -1,5 +1,7 @@
 #include "server/settings/node_settings.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <cstdlib>
 #include <utility>
@@ -27,9 +29,10 @@ bool HasShownSecret(const rpc::Done& done) {
 Status CheckDiskReserve(FileSystem& files, const std::string& value) {
   const Result<std::uint64_t> free = files.FreeBytes();
   if (!free.ok() || std::strtoull(value.c_str(), nullptr, 0) <= free.value()) return {};
-  return Status(Code::kInvalidArgument, "--disk-reserve-bytes " + value + ": the disk has only " +
-                                            std::to_string(free.value()) +
-                                            " bytes free, so the node would refuse all writes");
+  return Status(Code::kInvalidArgument,
+                fmt::format("--disk-reserve-bytes {}: the disk has only {} bytes free, so the node "
+                            "would refuse all writes",
+                            value, free.value()));
 }
 
 }  // namespace

@@ -1,5 +1,7 @@
 #include "server/settings/setting_range.h"
 
+#include <fmt/core.h>
+
 #include <cstdlib>
 #include <vector>
 
@@ -73,7 +75,7 @@ std::optional<std::uint64_t> ParseSettingNumber(const std::string& text) {
 }  // namespace
 
 std::string SettingRange::ToString() const {
-  return (allows_zero ? "0 or " : "") + std::to_string(min) + " to " + std::to_string(max);
+  return fmt::format("{}{} to {}", allows_zero ? "0 or " : "", min, max);
 }
 
 Status SettingRange::Check(const std::string& text) const {

@@ -1,5 +1,7 @@
 #include "server/settings/settings.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <array>
 #include <optional>
@@ -51,10 +53,10 @@ Status CheckMemoryTotal(const ServerOptions& server) {
   const std::uint64_t memory = posix::MemoryLimit();
   const std::uint64_t log = server.replica.log_memory_bytes;
   if (log <= memory && server.block_cache_bytes <= memory - log) return {};
-  return Status(
-      Code::kInvalidArgument,
-      "block-cache-bytes and log-memory-bytes together would exceed the node's memory of " +
-          std::to_string(memory) + " bytes; lower the other one first");
+  return Status(Code::kInvalidArgument,
+                fmt::format("block-cache-bytes and log-memory-bytes together would exceed the "
+                            "node's memory of {} bytes; lower the other one first",
+                            memory));
 }
 
 }  // namespace

@@ -1,5 +1,7 @@
 #include "server/storage/deleted_files.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <filesystem>
 #include <iterator>
@@ -74,7 +76,7 @@ void DeletedFileWatch::Check(Instant now, ProblemRegistry& problems, Logger& log
     return problems.Clear(kFilesDeleted);
   }
   const std::string more =
-      deleted.size() > 1 ? " and " + std::to_string(deleted.size() - 1) + " more" : "";
+      deleted.size() > 1 ? fmt::format(" and {} more", deleted.size() - 1) : "";
   Problem problem{.kind = kFilesDeleted,
                   .severity = Problem::Severity::kNotReady,
                   .what = "node " + node_ +

@@ -1,5 +1,7 @@
 #include "server/storage/disk_space_wait.h"
 
+#include <fmt/core.h>
+
 #include <vector>
 
 #include "engine/rocks/damage/rocks_orphans.h"
@@ -16,9 +18,9 @@ constexpr std::uint64_t kSpaceToOpen = std::uint64_t{16} << 20;
 
 Status NoSpaceToOpen(const std::string& directory, std::uint64_t free_bytes) {
   return Status(Code::kResourceExhausted,
-                "no space to start in " + directory + ": " + std::to_string(free_bytes) +
-                    " bytes free, " + std::to_string(kSpaceToOpen) +
-                    " needed; free some space on this disk or move the data directory");
+                fmt::format("no space to start in {}: {} bytes free, {} needed; free some space on "
+                            "this disk or move the data directory",
+                            directory, free_bytes, kSpaceToOpen));
 }
 
 // If the free space is unknown, returns as much as it takes to try.

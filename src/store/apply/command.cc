@@ -1,5 +1,7 @@
 #include "store/apply/command.h"
 
+#include <fmt/core.h>
+
 #include "codec/integers.h"
 
 namespace rutile::store {
@@ -44,7 +46,7 @@ std::string EncodeCommand(const Command& command) {
 Result<Command> DecodeCommand(std::string_view bytes) {
   codec::Reader reader(bytes);
   if (const std::uint8_t format = reader.Fixed8(); format != kCommandFormat) {
-    return Status(Code::kCorruption, "command: unknown format " + std::to_string(format));
+    return Status(Code::kCorruption, fmt::format("command: unknown format {}", format));
   }
   Command command;
   command.epoch.conf_version = reader.Varint();

@@ -1,5 +1,7 @@
 #include "store/disk/disk_guard.h"
 
+#include <fmt/core.h>
+
 #include <string>
 #include <utility>
 
@@ -11,7 +13,7 @@ bool IsBelow(std::uint64_t free, std::uint64_t reserve, bool before) {
   return free < (before ? reserve + reserve / 4 : reserve);
 }
 
-std::string Free(std::uint64_t bytes) { return std::to_string(bytes) + " bytes are free, "; }
+std::string Free(std::uint64_t bytes) { return fmt::format("{} bytes are free, ", bytes); }
 
 }  // namespace
 
@@ -26,12 +28,15 @@ bool DiskGuard::Observe(const Result<std::uint64_t>& free_bytes, const Status& l
     free_bytes_.store(free, std::memory_order_relaxed);
     if (IsBelow(free, last_reserve_bytes_, before == Level::kFull)) {
       now = Level::kFull;
-      reason = "the disk is full: " + Free(free) + std::to_string(last_reserve_bytes_) +
-               " are kept for what the node has to write by itself (see option disk-reserve-bytes)";
+      reason = fmt::format(
+          "the disk is full: {}{} are kept for what the node has to write by itself (see option "
+          "disk-reserve-bytes)",
+          Free(free), last_reserve_bytes_);
     } else if (IsBelow(free, reserve_bytes_, before != Level::kRoom)) {
       now = Level::kAlmostFull;
-      reason = "the disk is almost full: " + Free(free) + std::to_string(reserve_bytes_) +
-               " are kept in reserve (option disk-reserve-bytes)";
+      reason = fmt::format(
+          "the disk is almost full: {}{} are kept in reserve (option disk-reserve-bytes)",
+          Free(free), reserve_bytes_);
     }
   }
   if (now == Level::kRoom && !log_space.ok()) {

@@ -1,5 +1,7 @@
 #include "store/liveness/lease_guard.h"
 
+#include <fmt/core.h>
+
 #include <optional>
 #include <string_view>
 #include <utility>
@@ -53,11 +55,10 @@ std::vector<std::string> LeaseGuard::Warnings() const {
 }
 
 std::string LeaseGuard::Describe(StoreId peer, Duration election_timeout) const {
-  return "store " + ToString(peer) + " has election-timeout-ms " +
-         std::to_string(ToMilliseconds(election_timeout)) + " and this node has " +
-         std::to_string(ToMilliseconds(election_timeout_)) +
-         ", so leases would be unsafe and this node's leaders ask a quorum for each read; give all "
-         "nodes the same value";
+  return fmt::format(
+      "store {} has election-timeout-ms {} and this node has {}, so leases would be unsafe and "
+      "this node's leaders ask a quorum for each read; give all nodes the same value",
+      ToString(peer), ToMilliseconds(election_timeout), ToMilliseconds(election_timeout_));
 }
 
 bool LeaseGuard::AreLeasesSuspended() const {

@@ -1,5 +1,7 @@
 #include "store/read/long_reads.h"
 
+#include <fmt/core.h>
+
 #include <string>
 #include <utility>
 
@@ -28,9 +30,9 @@ void LongReads::Add(Read read, const ReadTurn& first) {
   std::optional<QuotaCharge> place = QuotaCharge::Try(reads_, 1);
   std::optional<RegionError> refusal;
   if (!place) {
-    refusal = ServerIsBusy{
-        .reason = "there are " + std::to_string(options_.max_reads) + " long reads under way",
-        .backoff = kBusyBackoff};
+    refusal =
+        ServerIsBusy{.reason = fmt::format("there are {} long reads under way", options_.max_reads),
+                     .backoff = kBusyBackoff};
   } else {
     waiting.place = *std::move(place);
     refusal = Charge(waiting, first);
@@ -92,9 +94,8 @@ std::optional<RegionError> LongReads::Charge(Waiting& waiting, const ReadTurn& t
                           .limit_bytes = options_.max_answer_bytes};
   }
   if (!waiting.answer.TryGrow(answers_, turn.kept_bytes())) {
-    return ServerIsBusy{.reason = "the answers of long reads take " +
-                                  std::to_string(answers_.used_bytes()) + " of " +
-                                  std::to_string(options_.max_bytes) + " bytes",
+    return ServerIsBusy{.reason = fmt::format("the answers of long reads take {} of {} bytes",
+                                              answers_.used_bytes(), options_.max_bytes),
                         .backoff = kBusyBackoff};
   }
   return std::nullopt;

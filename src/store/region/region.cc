@@ -1,5 +1,7 @@
 #include "store/region/region.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 
 #include "codec/integers.h"
@@ -75,8 +77,8 @@ Result<Region> DecodeRegion(std::string_view bytes) {
   codec::Reader reader(bytes);
   const std::uint8_t format = reader.Fixed8();
   if (format < kRegionFormat || format > kRegionFormat + kAllFlags) {
-    return Status(Code::kCorruption, "region descriptor: unknown format " + std::to_string(format) +
-                                         ", expected 1 to 16");
+    return Status(Code::kCorruption,
+                  fmt::format("region descriptor: unknown format {}, expected 1 to 16", format));
   }
   const std::uint8_t flags = format - kRegionFormat;
   Region region;
@@ -117,7 +119,7 @@ Result<Region> DecodeRegion(std::string_view bytes) {
 }
 
 std::string ToString(const RegionEpoch& epoch) {
-  return std::to_string(epoch.conf_version) + "." + std::to_string(epoch.version);
+  return fmt::format("{}.{}", epoch.conf_version, epoch.version);
 }
 
 std::string ToString(const Region& region) {

@@ -1,5 +1,7 @@
 #include "store/region/region_error.h"
 
+#include <fmt/core.h>
+
 #include <utility>
 
 #include "store/busy_backoff.h"
@@ -36,20 +38,22 @@ struct Describe {
     return "the command was overtaken by a change of leader and not executed";
   }
   std::string operator()(const RaftEntryTooLarge& e) const {
-    return "raft entry of " + std::to_string(e.entry_bytes) + " bytes is too large for region " +
-           ToString(e.region) + "; the limit is " + std::to_string(e.limit_bytes);
+    return fmt::format("raft entry of {} bytes is too large for region {}; the limit is {}",
+                       e.entry_bytes, ToString(e.region), e.limit_bytes);
   }
   std::string operator()(const AnswerTooLarge& e) const {
-    return "the answer is too large: it has more than " + std::to_string(e.limit_bytes) +
-           " bytes of region " + ToString(e.region) + "; ask for fewer keys at once";
+    return fmt::format(
+        "the answer is too large: it has more than {} bytes of region {}; ask for fewer keys at "
+        "once",
+        e.limit_bytes, ToString(e.region));
   }
   std::string operator()(const DiskFull& e) const {
     return "store " + ToString(e.store) + " takes nothing that needs space: " + e.reason;
   }
   std::string operator()(const FlashbackInProgress& e) const {
-    return "region " + ToString(e.region) +
-           " is being brought back to what it was, by a flashback " + "that started at " +
-           std::to_string(e.start);
+    return fmt::format(
+        "region {} is being brought back to what it was, by a flashback that started at {}",
+        ToString(e.region), e.start);
   }
   std::string operator()(const FlashbackNotPrepared& e) const {
     return "region " + ToString(e.region) + " is not prepared for this flashback";

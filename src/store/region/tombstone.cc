@@ -1,5 +1,7 @@
 #include "store/region/tombstone.h"
 
+#include <fmt/core.h>
+
 #include "codec/integers.h"
 
 namespace rutile::store {
@@ -21,7 +23,7 @@ Result<Tombstone> DecodeTombstone(std::string_view bytes) {
   codec::Reader reader(bytes);
   if (const std::uint8_t format = reader.Fixed8(); format != kTombstoneFormat) {
     return Status(Code::kCorruption,
-                  "tombstone: unknown format " + std::to_string(format) + ", expected 1");
+                  fmt::format("tombstone: unknown format {}, expected 1", format));
   }
   Tombstone tombstone;
   tombstone.peer = PeerId(reader.Varint());

@@ -1,11 +1,13 @@
 #include "store/replica/admission.h"
 
+#include <fmt/core.h>
+
 #include <utility>
 
 namespace rutile::store {
 namespace {
 
-std::string Limit(std::size_t limit) { return " (the limit is " + std::to_string(limit) + ")"; }
+std::string Limit(std::size_t limit) { return fmt::format(" (the limit is {})", limit); }
 
 // Takes so much of it, if a request of this priority still may.
 std::optional<QuotaCharge> Take(MemoryQuota& quota, std::size_t much, Priority priority,
@@ -34,10 +36,10 @@ std::optional<Admitted> Admission::AdmitWrite(std::size_t bytes, Priority priori
   if (log_memory_ == nullptr) return admitted;
   std::optional<QuotaCharge> kept = log_memory_->TryReserve(bytes);
   if (!kept) {
-    *reason =
-        "the log's memory on this node is full: " + std::to_string(log_memory_->used_bytes()) +
-        " bytes of writes wait for the disk, for other nodes or to be applied" +
-        Limit(log_memory_->limit_bytes());
+    *reason = fmt::format(
+        "the log's memory on this node is full: {} bytes of writes wait for the disk, for other "
+        "nodes or to be applied{}",
+        log_memory_->used_bytes(), Limit(log_memory_->limit_bytes()));
     return std::nullopt;
   }
   admitted.log_memory = std::move(*kept);

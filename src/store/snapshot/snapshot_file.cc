@@ -1,5 +1,7 @@
 #include "store/snapshot/snapshot_file.h"
 
+#include <fmt/core.h>
+
 #include <optional>
 #include <utility>
 
@@ -27,7 +29,7 @@ std::string PathOf(RegionId region, LogId id) {
 }
 
 std::string TablePath(const std::string& path, std::uint64_t number) {
-  return path + "." + std::to_string(number);
+  return fmt::format("{}.{}", path, number);
 }
 
 struct RecordView {
@@ -62,7 +64,7 @@ SnapshotReader::SnapshotReader(std::unique_ptr<File> file, std::uint64_t size, s
 
 Status SnapshotReader::FillBuffer() {
   const auto damaged = [this](const char* what) {
-    return Status(Code::kCorruption, path_ + " at " + std::to_string(offset_) + ": " + what);
+    return Status(Code::kCorruption, fmt::format("{} at {}: {}", path_, offset_, what));
   };
   RUTILE_ASSIGN_OR_RETURN(const std::string header, file_->ReadAt(offset_, kBlockHeader));
   if (header.size() < kBlockHeader) return damaged("no room for a block header");

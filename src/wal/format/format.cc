@@ -1,5 +1,7 @@
 #include "wal/format/format.h"
 
+#include <fmt/core.h>
+
 #include <array>
 #include <limits>
 
@@ -113,10 +115,11 @@ Result<SegmentHeader> DecodeSegmentHeader(std::string_view bytes) {
   }
   const std::uint32_t version = reader.Fixed32();
   if (version < kOldestFormatVersion || version > kFormatVersion) {
-    return Status(Code::kFailedPrecondition,
-                  "written in format " + std::to_string(version) + ", this build knows formats " +
-                      std::to_string(kOldestFormatVersion) + " to " +
-                      std::to_string(kFormatVersion) + " only: start the newer build");
+    return Status(
+        Code::kFailedPrecondition,
+        fmt::format(
+            "written in format {}, this build knows formats {} to {} only: start the newer build",
+            version, kOldestFormatVersion, kFormatVersion));
   }
   const std::uint32_t signature = reader.Fixed32();
   SegmentHeader header{.version = version, .segment = reader.Fixed64()};

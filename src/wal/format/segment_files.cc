@@ -1,5 +1,7 @@
 #include "wal/format/segment_files.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <iterator>
 #include <utility>
@@ -78,9 +80,9 @@ Status SegmentFiles::StartFilling(std::uint64_t bytes, std::uint64_t free_bytes)
   RUTILE_ASSIGN_OR_RETURN(const std::uint64_t now, files_.FreeBytesIn(options_.directory));
   if (now < free_bytes) {
     return Status(Code::kResourceExhausted,
-                  "no space for the next segment of the log in " + options_.directory + ": " +
-                      std::to_string(now) + " bytes free, " + std::to_string(free_bytes) +
-                      " needed; free some space, writing goes on by itself then");
+                  fmt::format("no space for the next segment of the log in {}: {} bytes free, {} "
+                              "needed; free some space, writing goes on by itself then",
+                              options_.directory, now, free_bytes));
   }
   const std::string name = FileName(next_new_++, kNewSuffix);
   RUTILE_ASSIGN_OR_RETURN(std::unique_ptr<File> file, files_.Create(Path(name)));

@@ -1,5 +1,7 @@
 #include "wal/recovery/finding.h"
 
+#include <fmt/core.h>
+
 namespace rutile::wal {
 namespace {
 
@@ -85,11 +87,11 @@ Status ToStatus(const Finding& finding) {
 Status CorruptionAt(const std::string& path, std::uint64_t offset, std::string_view finding) {
   return Status(
       Code::kCorruption,
-      "the log is damaged: " + path + " at offset " + std::to_string(offset) + ": " +
-          std::string(finding) +
-          ". The node does not start, because what it had acknowledged is not all "
-          "there. Check the disk, and leave this node stopped until it can be replaced: its "
-          "peers go on without it; a node without peers needs a backup");
+      fmt::format(
+          "the log is damaged: {} at offset {}: {}. The node does not start, because what it had "
+          "acknowledged is not all there. Check the disk, and leave this node stopped until it can "
+          "be replaced: its peers go on without it; a node without peers needs a backup",
+          path, offset, finding));
 }
 
 }  // namespace rutile::wal

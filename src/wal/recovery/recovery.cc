@@ -1,5 +1,7 @@
 #include "wal/recovery/recovery.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <optional>
 #include <utility>
@@ -73,15 +75,15 @@ class LogReader {
     segment->signature = SignatureOf(number);
     if (segment->header.segment != number) {
       return Report(FindingKind::kBadHeader, segment->path, 0,
-                    "the file is segment " + std::to_string(segment->header.segment) +
-                        " by its header, not by its name");
+                    fmt::format("the file is segment {} by its header, not by its name",
+                                segment->header.segment));
     }
     const Result<std::uint64_t> size = segment->file->Size();
     if (!size.ok()) return Unreadable(segment->path, 0, size.status());
     if (size.value() < segment->header.bytes) {
-      RUTILE_RETURN_IF_ERROR(Report(
-          FindingKind::kShortFile, segment->path, size.value(),
-          "the file was cut short; it had " + std::to_string(segment->header.bytes) + " bytes"));
+      RUTILE_RETURN_IF_ERROR(
+          Report(FindingKind::kShortFile, segment->path, size.value(),
+                 fmt::format("the file was cut short; it had {} bytes", segment->header.bytes)));
     }
     *out = std::move(segment);
     return Status();
@@ -207,8 +209,8 @@ class LogReader {
   Status CheckSequence(const Segment& segment) const {
     if (sequence_ == 0 || sequence_ == segment.header.first_batch) return Status();
     return Report(FindingKind::kWrongSequence, segment.path, 0,
-                  "it begins with batch " + std::to_string(segment.header.first_batch) +
-                      ", the one before ends with batch " + std::to_string(sequence_ - 1));
+                  fmt::format("it begins with batch {}, the one before ends with batch {}",
+                              segment.header.first_batch, sequence_ - 1));
   }
 
   Status ReplayNewest() {

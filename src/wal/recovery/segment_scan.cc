@@ -1,5 +1,7 @@
 #include "wal/recovery/segment_scan.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -163,7 +165,7 @@ class Scan {
           {.kind = FindingKind::kShortFile,
            .path = segment_.path,
            .offset = segment_.header.bytes,
-           .what = "the next segment says that this one ends at " + std::to_string(limit_)}));
+           .what = fmt::format("the next segment says that this one ends at {}", limit_)}));
     }
     if (image_bytes_ < limit_) result_.whole = false;
     limit_ = std::min<std::uint64_t>({limit_, segment_.header.bytes, image_bytes_});
@@ -217,11 +219,11 @@ class Scan {
   Status GiveUp(std::uint64_t offset) {
     ended_ = true;
     result_.whole = false;
-    return visitor_.on_finding({.kind = FindingKind::kUnsearched,
-                                .path = segment_.path,
-                                .offset = offset,
-                                .what = "after " + std::to_string(kMaxDamages) +
-                                        " damaged places the rest was not looked at"});
+    return visitor_.on_finding(
+        {.kind = FindingKind::kUnsearched,
+         .path = segment_.path,
+         .offset = offset,
+         .what = fmt::format("after {} damaged places the rest was not looked at", kMaxDamages)});
   }
 
   Status DropTail(const Behind& behind, const ScannedBatch& batch) {
@@ -233,8 +235,8 @@ class Scan {
         {.kind = FindingKind::kTornTail,
          .path = segment_.path,
          .offset = result_.end,
-         .what = std::to_string(result_.dropped_bytes) +
-                 " bytes that a crash tore and that were never acknowledged"});
+         .what = fmt::format("{} bytes that a crash tore and that were never acknowledged",
+                             result_.dropped_bytes)});
   }
 
   Status PassDamage(Found found) {

@@ -1,5 +1,7 @@
 #include "rpc/services/pd/global_config_calls.h"
 
+#include <fmt/core.h>
+
 #include <cstddef>
 #include <memory>
 #include <string>
@@ -32,10 +34,11 @@ std::string GlobalConfigKey(const std::string& requested_path, std::string_view 
 
 Status CheckGlobalConfigRequest(const std::string& path, int items) {
   if (path.size() <= kMaxGlobalConfigPathBytes && items <= kMaxGlobalConfigNames) return {};
-  return Status(Code::kInvalidArgument, "a global config request may have a path of " +
-                                            std::to_string(kMaxGlobalConfigPathBytes) +
-                                            " bytes and " + std::to_string(kMaxGlobalConfigNames) +
-                                            " items; send fewer at once");
+  return Status(
+      Code::kInvalidArgument,
+      fmt::format(
+          "a global config request may have a path of {} bytes and {} items; send fewer at once",
+          kMaxGlobalConfigPathBytes, kMaxGlobalConfigNames));
 }
 
 // Goes through an etcd transaction, so that the limits of those apply.

@@ -1,5 +1,7 @@
 #include "rpc/services/pd/keyspace_calls.h"
 
+#include <fmt/core.h>
+
 #include <string>
 #include <utility>
 
@@ -65,7 +67,7 @@ void UpdateState(Placement& placement, std::uint64_t now_seconds,
           SetHeaderError(pdpb::UNKNOWN, Refusal(outcome.value(), wanted), response);
         } else {
           const bool found = outcome.value().kind == OutcomeKind::kDone;
-          AnswerFound(found ? &outcome.value().keyspace : nullptr, "id " + std::to_string(id),
+          AnswerFound(found ? &outcome.value().keyspace : nullptr, fmt::format("id {}", id),
                       response);
         }
         done();
@@ -75,8 +77,8 @@ void UpdateState(Placement& placement, std::uint64_t now_seconds,
 void FillCreated(const KeyspaceOutcome& outcome, CreateKeyspaceResponse* response) {
   response->set_id(outcome.keyspace.id);
   if (outcome.kind == OutcomeKind::kExists) {
-    response->set_error("keyspace already exists: " + outcome.keyspace.name + " has id " +
-                        std::to_string(outcome.keyspace.id));
+    response->set_error(fmt::format("keyspace already exists: {} has id {}", outcome.keyspace.name,
+                                    outcome.keyspace.id));
   } else if (outcome.kind != OutcomeKind::kDone) {
     response->set_error("there is no id left for another keyspace");
   }
@@ -134,7 +136,7 @@ void RegisterReads(Placement& placement, Methods* methods) {
       FromView<LoadKeyspaceByIDRequest, LoadKeyspaceResponse>(
           placement, [](const auto& request, const State& state, auto* response) {
             AnswerFound(FindKeyspace(state.keyspaces, request.id()),
-                        "id " + std::to_string(request.id()), response);
+                        fmt::format("id {}", request.id()), response);
             return Status();
           }));
   HandlePlacementCall<GetAllKeyspacesRequest, GetAllKeyspacesResponse>(

@@ -1,5 +1,7 @@
 #include "rpc/services/pd/keyspace_gc_update.h"
 
+#include <fmt/core.h>
+
 #include <memory>
 #include <optional>
 #include <string>
@@ -22,9 +24,10 @@ class KeyspaceGcUpdate : public std::enable_shared_from_this<KeyspaceGcUpdate> {
   // Takes the next step on a current view of placement's state.
   void Run() {
     if (steps_left_-- == 0) {
-      return done_(Status(Code::kUnavailable, "the GC state of keyspace " +
-                                                  std::to_string(keyspace_) +
-                                                  " keeps changing concurrently; try again"));
+      return done_(
+          Status(Code::kUnavailable,
+                 fmt::format("the GC state of keyspace {} keeps changing concurrently; try again",
+                             keyspace_)));
     }
     placement_.CurrentView(
         [self = shared_from_this()](const Result<std::shared_ptr<const placement::State>>& view) {
@@ -46,7 +49,7 @@ class KeyspaceGcUpdate : public std::enable_shared_from_this<KeyspaceGcUpdate> {
       }
       is_applied_ = true;
     }
-    const std::string key = "/keyspaces/tidb/" + std::to_string(keyspace_) + kTxnSafePointKey;
+    const std::string key = fmt::format("/keyspaces/tidb/{}{}", keyspace_, kTxnSafePointKey);
     const std::uint64_t safe_point = gc.value().txn_safe_point;
     if (NumberOf(ValueAt(state, key).value_or("")) >= safe_point) return done_(Status());
     Replace(state, key, std::to_string(safe_point));

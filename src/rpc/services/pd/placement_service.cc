@@ -1,5 +1,7 @@
 #include "rpc/services/pd/placement_service.h"
 
+#include <fmt/core.h>
+
 #include <cstdint>
 #include <string>
 #include <utility>
@@ -124,9 +126,10 @@ void BatchScanRegions(const Placement& placement, const pdpb::BatchScanRegionsRe
       last = route.region.id.value();
       bytes += kRouteBytes + route.region.start_key.size() + route.region.end_key.size();
       if (bytes > kMaxBytes) {
-        return done(Status(Code::kInvalidArgument, "the regions of these ranges take more than " +
-                                                       std::to_string(kMaxBytes) +
-                                                       " bytes; set a limit"));
+        return done(
+            Status(Code::kInvalidArgument,
+                   fmt::format("the regions of these ranges take more than {} bytes; set a limit",
+                               kMaxBytes)));
       }
       FillRoute(route, response->add_regions());
     }
@@ -255,7 +258,7 @@ void PlacementService::RegisterStores(Methods* methods) {
         // Clients know by these words that the store is gone. A status, since some take an answer
         // without a store for a broken one.
         done(Status(Code::kNotFound,
-                    "invalid store ID " + std::to_string(request.store_id()) + ", not found"));
+                    fmt::format("invalid store ID {}, not found", request.store_id())));
       });
   HandlePlacementCall<pdpb::GetAllStoresRequest, pdpb::GetAllStoresResponse>(
       methods, cluster, service + "GetAllStores",

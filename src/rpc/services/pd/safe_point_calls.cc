@@ -1,5 +1,7 @@
 #include "rpc/services/pd/safe_point_calls.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <limits>
 #include <memory>
@@ -154,13 +156,14 @@ Status CheckKeyspace(const State& state, const pdpb::KeyspaceScope& scope, Scope
   if ((id & ~kIdBits) != 0) return {};
   const placement::Keyspace* keyspace = placement::FindKeyspace(state.keyspaces, id);
   if (keyspace == nullptr) {
-    return Status(Code::kNotFound, "[PD:keyspace:ErrKeyspaceNotFound]keyspace " +
-                                       std::to_string(id) + " does not exist");
+    return Status(Code::kNotFound,
+                  fmt::format("[PD:keyspace:ErrKeyspaceNotFound]keyspace {} does not exist", id));
   }
   if (kind == Scope::kAny) return {};
   return Status(Code::kInvalidArgument,
-                "[PD:gc:ErrGCOnInvalidKeyspace]trying to manage GC in keyspace " + keyspace->name +
-                    " (id: " + std::to_string(id) + ") where keyspace level GC is not enabled");
+                fmt::format("[PD:gc:ErrGCOnInvalidKeyspace]trying to manage GC in keyspace {} (id: "
+                            "{}) where keyspace level GC is not enabled",
+                            keyspace->name, id));
 }
 
 // Answers a request for a keyspace with keyspace-level GC. It may run more than once.
@@ -205,9 +208,9 @@ void RaiseExternalTimestamp(Placement& placement, std::uint64_t wanted, const St
   const auto found = state.values.find(kExternalTimestampKey);
   const bool known = found != state.values.end();
   if (known && NumberOf(found->second) > wanted) {
-    return done(Status(Code::kInvalidArgument, "the external timestamp is at " + found->second +
-                                                   " and cannot go back to " +
-                                                   std::to_string(wanted)));
+    return done(Status(Code::kInvalidArgument,
+                       fmt::format("the external timestamp is at {} and cannot go back to {}",
+                                   found->second, wanted)));
   }
   placement.Execute(
       placement::CompareAndPutValue{.key = kExternalTimestampKey,
@@ -226,10 +229,9 @@ void SetExternalTimestamp(Placement& placement, std::uint64_t wanted, Done done)
                                        Result<placement::Timestamp> now) mutable {
     if (!now.ok()) return done(now.status());
     if (wanted == 0 || wanted > now.value().Compose()) {
-      return done(Status(Code::kInvalidArgument, "the external timestamp " +
-                                                     std::to_string(wanted) +
-                                                     " is not one of the past; now is " +
-                                                     std::to_string(now.value().Compose())));
+      return done(Status(Code::kInvalidArgument,
+                         fmt::format("the external timestamp {} is not one of the past; now is {}",
+                                     wanted, now.value().Compose())));
     }
     placement.CurrentView([&placement, wanted, done = std::move(done)](Result<View> view) mutable {
       if (!view.ok()) return done(view.status());
@@ -252,17 +254,19 @@ Status CheckBarrierId(const std::string& id) {
 
 Status BarrierTooLate(std::uint64_t wanted, std::uint64_t safe_point) {
   return Status(Code::kInvalidArgument,
-                "[PD:gc:ErrGCBarrierTSBehindTxnSafePoint]trying to set a GC barrier on ts " +
-                    std::to_string(wanted) + " which is already behind the txn safe point " +
-                    std::to_string(safe_point));
+                fmt::format("[PD:gc:ErrGCBarrierTSBehindTxnSafePoint]trying to set a GC barrier on "
+                            "ts {} which is already behind the txn safe point {}",
+                            wanted, safe_point));
 }
 
 Status CheckBarrier(const pdpb::SetGCBarrierRequest& request, std::uint64_t txn_safe_point) {
   Status refusal = CheckBarrierId(request.barrier_id());
   if (request.ttl_seconds() <= 0) {
-    refusal = Status(Code::kInvalidArgument,
-                     "[PD:common:ErrInvalidArgument]a GC barrier needs a time to live, not " +
-                         std::to_string(request.ttl_seconds()) + " seconds");
+    refusal = Status(
+        Code::kInvalidArgument,
+        fmt::format(
+            "[PD:common:ErrInvalidArgument]a GC barrier needs a time to live, not {} seconds",
+            request.ttl_seconds()));
   } else if (refusal.ok() && request.barrier_ts() < txn_safe_point) {
     refusal = BarrierTooLate(request.barrier_ts(), txn_safe_point);
   }
@@ -397,7 +401,7 @@ void RaiseGcSafePoint(Placement& placement, std::uint64_t target,
 }
 
 std::string ValuesOf(std::uint64_t present, std::uint64_t target) {
-  return "current value: " + std::to_string(present) + ", given: " + std::to_string(target);
+  return fmt::format("current value: {}, given: {}", present, target);
 }
 
 // `kind` as PD has it in the error's name, and `name` in its text.
@@ -412,11 +416,11 @@ Status Decreasing(const std::string& kind, const std::string& name, std::uint64_
 Status CheckGcTarget(std::uint64_t present, std::uint64_t txn_safe_point, std::uint64_t target) {
   if (target < present) return Decreasing("GC", "GC", present, target);
   if (target <= txn_safe_point) return {};
-  return Status(Code::kInvalidArgument,
-                "[PD:gc:ErrGCSafePointExceedsTxnSafePoint]trying to update GC safe point to a too "
-                "large value that exceeds the txn safe point, " +
-                    ValuesOf(present, target) +
-                    ", current txn safe point: " + std::to_string(txn_safe_point));
+  return Status(
+      Code::kInvalidArgument,
+      fmt::format("[PD:gc:ErrGCSafePointExceedsTxnSafePoint]trying to update GC safe point to a "
+                  "too large value that exceeds the txn safe point, {}, current txn safe point: {}",
+                  ValuesOf(present, target), txn_safe_point));
 }
 
 Status AdvanceKeyspaceTxnSafePoint(const pdpb::AdvanceTxnSafePointRequest& request,

@@ -1,5 +1,6 @@
 #include "rpc/services/tikv/batch_responses.h"
 
+#include <fmt/core.h>
 #include <google/protobuf/message.h>
 #include <google/protobuf/unknown_field_set.h>
 
@@ -34,7 +35,7 @@ std::unique_ptr<BatchAnswers::Answer> RefuseUndeclaredCommand(int command) {
   if (command == 0) return answer;
   kvrpcpb::GCResponse response;  // Any response with the region error in field 1 would do.
   errorpb::Error& error = *response.mutable_region_error();
-  error.set_message("command " + std::to_string(command) + " of BatchCommands is not served");
+  error.set_message(fmt::format("command {} of BatchCommands is not served", command));
   error.mutable_raft_entry_too_large();
   answer->GetReflection()
       ->MutableUnknownFields(answer.get())
@@ -89,10 +90,11 @@ BatchAnswers::Charge BatchAnswers::Begin(std::size_t command_bytes, std::size_t 
 void BatchAnswers::Add(const Place& place, std::unique_ptr<Answer> answer, const Charge& charge) {
   std::size_t bytes = answer->ByteSizeLong();
   if (bytes > limits_.answer) {
-    answer = RefuseForGood(static_cast<int>(answer->cmd_case()),
-                           "an answer of " + std::to_string(bytes) + " bytes is larger than the " +
-                               std::to_string(limits_.answer) +
-                               " that are sent; ask for fewer keys at once");
+    answer = RefuseForGood(
+        static_cast<int>(answer->cmd_case()),
+        fmt::format(
+            "an answer of {} bytes is larger than the {} that are sent; ask for fewer keys at once",
+            bytes, limits_.answer));
     bytes = answer->ByteSizeLong();
   }
   MutexLock lock(mutex_);

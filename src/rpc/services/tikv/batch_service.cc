@@ -1,5 +1,6 @@
 #include "rpc/services/tikv/batch_service.h"
 
+#include <fmt/core.h>
 #include <google/protobuf/io/coded_stream.h>
 #include <google/protobuf/unknown_field_set.h>
 #include <google/protobuf/wire_format_lite.h>
@@ -220,17 +221,17 @@ class BatchStream final : public transport::TypedStreamHandler<BatchCommandsRequ
 
 bool BatchStream::CheckIds(std::size_t requests, std::size_t ids) {
   if (requests == ids) return true;
-  sender_->Finish(Status(Code::kInvalidArgument, "BatchCommands: " + std::to_string(requests) +
-                                                     " requests with " + std::to_string(ids) +
-                                                     " ids"));
+  sender_->Finish(Status(Code::kInvalidArgument,
+                         fmt::format("BatchCommands: {} requests with {} ids", requests, ids)));
   return false;
 }
 
 bool BatchStream::CheckMessageSize(std::size_t commands) {
   if (commands > limits_.message_commands && !std::exchange(has_ended_, true)) {
-    sender_->Finish(Status(Code::kResourceExhausted, "BatchCommands: a message has more than " +
-                                                         std::to_string(limits_.message_commands) +
-                                                         " commands; send fewer at once"));
+    sender_->Finish(
+        Status(Code::kResourceExhausted,
+               fmt::format("BatchCommands: a message has more than {} commands; send fewer at once",
+                           limits_.message_commands)));
   }
   return !has_ended_;
 }
@@ -257,7 +258,7 @@ void BatchStream::OnLargeField(std::string_view head, std::size_t bytes) {
   const Place place = NextPlace();
   answers_->Expect();
   Refuse(CommandOf(head), place,
-         "a request of " + std::to_string(bytes) + " bytes is larger than what is taken");
+         fmt::format("a request of {} bytes is larger than what is taken", bytes));
 }
 
 void BatchStream::OnPartsEnd() {
@@ -298,9 +299,9 @@ void BatchStream::Take(const Request& request, Place place) {
   if (place.message != nullptr) {
     if (!HasRoomToPutOff(coming_bytes_, bytes)) {
       return Refuse(static_cast<int>(request.cmd_case()), place,
-                    "the reads of one message take more than the " +
-                        std::to_string(limits_.put_off) +
-                        " bytes that there are for them, or the node is busy; send fewer at once");
+                    fmt::format("the reads of one message take more than the {} bytes that there "
+                                "are for them, or the node is busy; send fewer at once",
+                                limits_.put_off));
     }
     coming_bytes_ += bytes;
   }

@@ -1,5 +1,7 @@
 #include "rpc/services/tikv/coprocessor_calls.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <atomic>
 #include <memory>
@@ -229,9 +231,11 @@ Result<mvcc::View> ViewOfQuery(const Served& served, const coprocessor::Request&
     return Status(Code::kUnimplemented, "ranges with timestamps of their own are not supported");
   }
   if (request.tasks_size() > kMaxBatchedTasks) {
-    return Status(Code::kInvalidArgument, "a coprocessor request has more than " +
-                                              std::to_string(kMaxBatchedTasks) +
-                                              " batched tasks; lower tidb_store_batch_size");
+    return Status(
+        Code::kInvalidArgument,
+        fmt::format(
+            "a coprocessor request has more than {} batched tasks; lower tidb_store_batch_size",
+            kMaxBatchedTasks));
   }
   RUTILE_RETURN_IF_ERROR(cop::Query::CheckType(request.tp()));
   return ToView(request.context(), request.start_ts(), /*needs_commits=*/false);

@@ -1,5 +1,7 @@
 #include "rpc/services/tikv/duplicate_stream.h"
 
+#include <fmt/core.h>
+
 #include <optional>
 #include <string>
 #include <utility>
@@ -60,9 +62,10 @@ class DuplicatePump : public std::enable_shared_from_this<DuplicatePump> {
     if (page.duplicates.empty()) return page.is_last ? sender_->Finish(Status()) : ReadPage();
     std::optional<QuotaCharge> charge = QuotaCharge::Try(*quota_, page.bytes);
     if (!charge) {
-      return Fail(store::ServerIsBusy{.reason = "duplicates that clients have not read yet take " +
-                                                std::to_string(quota_->used_bytes()) + " bytes",
-                                      .backoff = store::kBusyBackoff});
+      return Fail(store::ServerIsBusy{
+          .reason = fmt::format("duplicates that clients have not read yet take {} bytes",
+                                quota_->used_bytes()),
+          .backoff = store::kBusyBackoff});
     }
     DuplicateDetectResponse response;
     for (mvcc::Duplicate& duplicate : page.duplicates) {

@@ -1,5 +1,7 @@
 #include "rpc/services/tikv/raw_service.h"
 
+#include <fmt/core.h>
+
 #include <optional>
 #include <string>
 #include <utility>
@@ -127,9 +129,9 @@ void RawService::BatchPut(const kvrpcpb::RawBatchPutRequest& request,
   // One ttl for each pair, one for all, or none; `ttl` is how older clients say one for all.
   const int count = request.pairs_size();
   if (const int ttls = request.ttls_size(); ttls > 1 && ttls != count) {
-    SetError(std::to_string(ttls) + " ttls for " + std::to_string(count) +
-                 " pairs; give one for each, one for all, or none",
-             response);
+    SetError(
+        fmt::format("{} ttls for {} pairs; give one for each, one for all, or none", ttls, count),
+        response);
     return done();
   }
   std::vector<kv::RawPair> pairs;

@@ -1,5 +1,7 @@
 #include "rpc/services/txn/txn_requests.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <utility>
 #include <vector>
@@ -30,9 +32,9 @@ Status SetChecks(const kvrpcpb::PrewriteRequest& request, txn::PrewriteRequest* 
   using Check = txn::Mutation::Check;
   const int count = request.mutations_size(), actions = request.pessimistic_actions_size();
   if (actions != 0 && actions != count) {
-    return Status(Code::kInvalidArgument, std::to_string(actions) + " pessimistic actions for " +
-                                              std::to_string(count) +
-                                              " mutations; give one for each, or none");
+    return Status(Code::kInvalidArgument,
+                  fmt::format("{} pessimistic actions for {} mutations; give one for each, or none",
+                              actions, count));
   }
   for (int i = 0; i < actions; ++i) {
     Check& check = out->mutations[static_cast<std::size_t>(i)].check;
@@ -44,9 +46,8 @@ Status SetChecks(const kvrpcpb::PrewriteRequest& request, txn::PrewriteRequest* 
   }
   for (const auto& constraint : request.for_update_ts_constraints()) {
     if (constraint.index() >= out->mutations.size()) {
-      return Status(Code::kInvalidArgument, "a constraint on mutation " +
-                                                std::to_string(constraint.index()) + " of " +
-                                                std::to_string(count));
+      return Status(Code::kInvalidArgument,
+                    fmt::format("a constraint on mutation {} of {}", constraint.index(), count));
     }
     out->mutations[constraint.index()].locked_for_update =
         Timestamp(constraint.expected_for_update_ts());
@@ -75,10 +76,9 @@ txn::PrewriteRequest::Assertions LevelOf(kvrpcpb::AssertionLevel level) {
 Status CheckPrimaryCopies(const std::string& primary, int keys) {
   constexpr std::size_t kMaxBytes = std::size_t{64} << 20;
   if (primary.size() * static_cast<std::size_t>(keys) <= kMaxBytes) return {};
-  return Status(Code::kInvalidArgument, std::to_string(keys) + " locks with a primary key of " +
-                                            std::to_string(primary.size()) +
-                                            " bytes take more than " + std::to_string(kMaxBytes) +
-                                            " bytes; send fewer keys at once");
+  return Status(Code::kInvalidArgument, fmt::format("{} locks with a primary key of {} bytes take "
+                                                    "more than {} bytes; send fewer keys at once",
+                                                    keys, primary.size(), kMaxBytes));
 }
 
 Result<std::vector<txn::Mutation>> ToMutations(

@@ -1,5 +1,7 @@
 #include "rpc/services/txn/txn_safe_point.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <charconv>
 #include <memory>
@@ -38,9 +40,9 @@ std::string Describe(const std::string& name, const ServiceSafePoint& point,
                      std::uint64_t now_seconds) {
   const std::string end = point.expires_at == ServiceSafePoint::kNever
                               ? "never"
-                              : "in " + std::to_string(point.expires_at - now_seconds) + " s";
-  return "GCBarrier { BarrierID: " + Quoted(name) +
-         ", BarrierTS: " + std::to_string(point.safe_point) + ", ExpirationTime: " + end + " }";
+                              : fmt::format("in {} s", point.expires_at - now_seconds);
+  return fmt::format("GCBarrier {{ BarrierID: {}, BarrierTS: {}, ExpirationTime: {} }}",
+                     Quoted(name), point.safe_point, end);
 }
 
 class Advance : public std::enable_shared_from_this<Advance> {
@@ -133,10 +135,9 @@ Status CheckSafePointTarget(const State& state, std::uint64_t target, std::uint6
   const std::uint64_t target_ms = target >> placement::Timestamp::kLogicalBits;
   if (target_ms <= now_ms + kMaxDriftMs) return {};
   return Status(Code::kInvalidArgument,
-                "safe point " + std::to_string(target) + " is " +
-                    std::to_string((target_ms - now_ms) / 1000) +
-                    " s ahead of the timestamp oracle, and no transaction could start until then; "
-                    "use a timestamp from the past");
+                fmt::format("safe point {} is {} s ahead of the timestamp oracle, and no "
+                            "transaction could start until then; use a timestamp from the past",
+                            target, (target_ms - now_ms) / 1000));
 }
 
 bool IsCollectedByTidb(const State& state) {
@@ -166,8 +167,8 @@ std::optional<Blocker> FindBlocker(const State& state, std::uint64_t target,
     const std::string server = at->first.substr(kOldestStarts.size());
     lowest = Blocker{.name = "tidb_min_start_ts_" + server,
                      .point = {.safe_point = start, .expires_at = ServiceSafePoint::kNever},
-                     .description = "TiDBMinStartTS { Key: " + Quoted(server) +
-                                    ", MinStartTS: " + std::to_string(start) + " }"};
+                     .description = fmt::format("TiDBMinStartTS {{ Key: {}, MinStartTS: {} }}",
+                                                Quoted(server), start)};
   }
   return lowest;
 }
