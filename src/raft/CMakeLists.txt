@@ -1,28 +1,28 @@
 rutile_library(raft
   SOURCES
     conf_change.cc
+    core/core.cc
+    core/raft_append.cc
+    core/raft_backed.cc
+    core/raft_configure.cc
+    core/raft_heartbeat.cc
+    core/raft_impaired.cc
+    core/raft_limits.cc
+    core/raft_priority.cc
+    core/raft_quiet.cc
+    core/raft_read.cc
+    core/raft_replicate.cc
+    core/raft_roles.cc
+    core/raft_snapshot.cc
+    core/raft_transfer.cc
+    core/raft_vote.cc
+    core/raft_witness.cc
+    leader/progress.cc
+    leader/read_rounds.cc
     log_tail.cc
-    progress.cc
-    promises.cc
     quorum.cc
     raft.cc
-    raft_append.cc
-    raft_backed.cc
-    raft_configure.cc
-    raft_core.cc
-    raft_heartbeat.cc
-    raft_impaired.cc
-    raft_limits.cc
-    raft_priority.cc
-    raft_quiet.cc
-    raft_read.cc
-    raft_replicate.cc
-    raft_roles.cc
-    raft_snapshot.cc
-    raft_transfer.cc
-    raft_vote.cc
-    raft_witness.cc
-    read_index.cc
+    state/promises.cc
     types.cc
   DEPS base)
 # What a host of the core needs: docs/raft-library.md.
@@ -37,29 +37,11 @@ rutile_library(raft_testing
 rutile_test(raft
   SOURCES
     conf_change_test.cc
-    etcd_interaction_test.cc
-    etcd_suites_test.cc
+    leader/progress_test.cc
+    leader/read_rounds_test.cc
     log_tail_test.cc
     log_tail_twin_test.cc
-    progress_test.cc
     quorum_test.cc
-    raft_election_test.cc
-    raft_impaired_test.cc
-    raft_input_test.cc
-    raft_limits_test.cc
-    raft_membership_test.cc
-    raft_museum_test.cc
-    raft_paper_test.cc
-    raft_priority_test.cc
-    raft_quiet_test.cc
-    raft_random_test.cc
-    raft_read_test.cc
-    raft_replication_test.cc
-    raft_script_test.cc
-    raft_storage_test.cc
-    raft_takeover_test.cc
-    raft_witness_test.cc
-    read_index_test.cc
     ring_queue_test.cc
     testing/etcd_differences.cc
     testing/etcd_node.cc
@@ -69,5 +51,23 @@ rutile_test(raft
     testing/log_twin.cc
     testing/log_twin_compare.cc
     testing/lone_server.cc
+    tests/etcd_interaction_test.cc
+    tests/etcd_suites_test.cc
+    tests/raft_election_test.cc
+    tests/raft_impaired_test.cc
+    tests/raft_input_test.cc
+    tests/raft_limits_test.cc
+    tests/raft_membership_test.cc
+    tests/raft_museum_test.cc
+    tests/raft_paper_test.cc
+    tests/raft_priority_test.cc
+    tests/raft_quiet_test.cc
+    tests/raft_random_test.cc
+    tests/raft_read_test.cc
+    tests/raft_replication_test.cc
+    tests/raft_script_test.cc
+    tests/raft_storage_test.cc
+    tests/raft_takeover_test.cc
+    tests/raft_witness_test.cc
     types_test.cc
   DEPS raft raft_testing testing)

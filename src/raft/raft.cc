@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "base/check.h"
-#include "raft/raft_core.h"
+#include "raft/core/core.h"
 
 namespace rutile::raft {
 

@@ -253,7 +253,7 @@ class Raft {
   std::string DebugString() const;
 
  private:
-  class Core;  // raft_core.h
+  class Core;  // core.h
   std::unique_ptr<Core> core_;
 };
 

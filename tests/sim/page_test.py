@@ -212,7 +212,7 @@ class Page(unittest.TestCase):
         if not ARGUMENTS.planted:
             self.skipTest('only with --planted')
         old = '  if (!tail_.Append(std::move(message.slice))) {'
-        edits = [('src/raft/raft_append.cc', old, f'  RUTILE_CHECK(verified.index < Index(20));\n{old}')]
+        edits = [('src/raft/core/raft_append.cc', old, f'  RUTILE_CHECK(verified.index < Index(20));\n{old}')]
         with tempfile.TemporaryDirectory() as folder:
             planter = planting.Planter(ARGUMENTS.rutile.resolve().parents[2], 'rutile')
             rutile, misfit = planter.plant(edits, pathlib.Path(folder))

@@ -6,9 +6,9 @@
 #include "base/check.h"
 #include "base/diagnostics/buggify.h"
 #include "base/diagnostics/probe.h"
+#include "raft/core/core.h"
 #include "raft/quorum.h"
-#include "raft/raft_core.h"
-#include "raft/witness.h"
+#include "raft/state/witness.h"
 
 namespace rutile::raft {
 

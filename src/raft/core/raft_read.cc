@@ -3,8 +3,8 @@
 #include <utility>
 
 #include "base/diagnostics/probe.h"
+#include "raft/core/core.h"
 #include "raft/quorum.h"
-#include "raft/raft_core.h"
 
 namespace rutile::raft {
 

@@ -7,8 +7,8 @@
 #include <vector>
 
 #include "raft/conf_change.h"
+#include "raft/state/witness.h"
 #include "raft/testing/test_cluster.h"
-#include "raft/witness.h"
 
 namespace rutile::raft {
 namespace {

@@ -18,8 +18,8 @@
 #include <algorithm>
 
 #include "base/diagnostics/probe.h"
+#include "raft/core/core.h"
 #include "raft/quorum.h"
-#include "raft/raft_core.h"
 
 namespace rutile::raft {
 

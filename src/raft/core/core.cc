@@ -1,4 +1,4 @@
-#include "raft/raft_core.h"
+#include "raft/core/core.h"
 
 #include <algorithm>
 #include <utility>

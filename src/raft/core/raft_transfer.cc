@@ -5,7 +5,7 @@
 // round) if it is given up before the order was sent, and not in this term once it was.
 
 #include "base/diagnostics/probe.h"
-#include "raft/raft_core.h"
+#include "raft/core/core.h"
 
 namespace rutile::raft {
 

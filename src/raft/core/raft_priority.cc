@@ -11,7 +11,7 @@
 #include <algorithm>
 
 #include "base/diagnostics/probe.h"
-#include "raft/raft_core.h"
+#include "raft/core/core.h"
 
 namespace rutile::raft {
 namespace {

@@ -1,4 +1,4 @@
-#include "raft/progress.h"
+#include "raft/leader/progress.h"
 
 #include <algorithm>
 #include <utility>

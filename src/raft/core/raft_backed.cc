@@ -5,7 +5,7 @@
 // index when no append does. A leader that merely replicates has none of these.
 
 #include "base/diagnostics/probe.h"
-#include "raft/raft_core.h"
+#include "raft/core/core.h"
 
 namespace rutile::raft {
 namespace {

@@ -17,7 +17,7 @@
 // with each beat, whatever it believes, for as long as the peer says that it is impaired.
 
 #include "base/diagnostics/probe.h"
-#include "raft/raft_core.h"
+#include "raft/core/core.h"
 
 namespace rutile::raft {
 

@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "base/diagnostics/probe.h"
-#include "raft/raft_core.h"
+#include "raft/core/core.h"
 
 namespace rutile::raft {
 namespace {

@@ -1,4 +1,4 @@
-#include "raft/read_index.h"
+#include "raft/leader/read_rounds.h"
 
 #include <gtest/gtest.h>
 

@@ -9,12 +9,12 @@
 #include <utility>
 #include <vector>
 
-#include "raft/backlog.h"
+#include "raft/leader/progress.h"
+#include "raft/leader/read_rounds.h"
 #include "raft/observer.h"
-#include "raft/progress.h"
-#include "raft/promises.h"
 #include "raft/raft.h"
-#include "raft/read_index.h"
+#include "raft/state/backlog.h"
+#include "raft/state/promises.h"
 
 namespace rutile::raft {
 

@@ -20,7 +20,7 @@
 
 #include "base/check.h"
 #include "raft/conf_change.h"
-#include "raft/raft_core.h"
+#include "raft/core/core.h"
 
 namespace rutile::raft {
 

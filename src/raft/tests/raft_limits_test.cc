@@ -7,7 +7,7 @@
 #include <functional>
 #include <string>
 
-#include "raft/backlog.h"
+#include "raft/state/backlog.h"
 #include "raft/testing/test_cluster.h"
 
 namespace rutile::raft {

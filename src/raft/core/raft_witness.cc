@@ -24,9 +24,9 @@
 #include <algorithm>
 
 #include "base/diagnostics/probe.h"
+#include "raft/core/core.h"
 #include "raft/quorum.h"
-#include "raft/raft_core.h"
-#include "raft/witness.h"
+#include "raft/state/witness.h"
 
 namespace rutile::raft {
 

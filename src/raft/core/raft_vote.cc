@@ -6,8 +6,8 @@
 
 #include "base/diagnostics/buggify.h"
 #include "base/diagnostics/probe.h"
+#include "raft/core/core.h"
 #include "raft/quorum.h"
-#include "raft/raft_core.h"
 
 namespace rutile::raft {
 

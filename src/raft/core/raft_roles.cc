@@ -3,7 +3,7 @@
 
 #include "base/check.h"
 #include "base/diagnostics/probe.h"
-#include "raft/raft_core.h"
+#include "raft/core/core.h"
 
 namespace rutile::raft {
 

@@ -1,4 +1,4 @@
-#include "raft/promises.h"
+#include "raft/state/promises.h"
 
 #include <utility>
 
