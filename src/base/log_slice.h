@@ -14,7 +14,7 @@ enum class EntryType : std::uint8_t {
   kNormal = 1,  // A command of the state machine.
   kConfig = 2,  // An encoded raft::Configuration, in force from the moment it is appended.
   // What a witness has in place of a kNormal entry of the same id: that it was there. No payload.
-  // Only in the logs of witnesses and in appends to them; see raft_witness.cc.
+  // Only in the logs of witnesses and in appends to them; see raft/state/witness.h.
   kStripped = 3,
 };
 

@@ -2,27 +2,28 @@ rutile_library(raft
   SOURCES
     conf_change.cc
     core/core.cc
-    core/raft_append.cc
-    core/raft_backed.cc
-    core/raft_configure.cc
-    core/raft_heartbeat.cc
-    core/raft_impaired.cc
-    core/raft_limits.cc
-    core/raft_priority.cc
-    core/raft_quiet.cc
-    core/raft_read.cc
-    core/raft_replicate.cc
-    core/raft_roles.cc
-    core/raft_snapshot.cc
-    core/raft_transfer.cc
-    core/raft_vote.cc
-    core/raft_witness.cc
+    core/core_election.cc
+    core/core_follower.cc
+    core/election_timer.cc
+    core/forwarded_reads.cc
+    core/hibernation.cc
+    core/vote_tracker.cc
+    leader/leader_transfer.cc
+    leader/leadership.cc
+    leader/priority_handover.cc
     leader/progress.cc
+    leader/progress_tracker.cc
     leader/read_rounds.cc
+    leader/replicator.cc
     log_tail.cc
     quorum.cc
     raft.cc
+    state/backpressure.cc
+    state/configuration_history.cc
+    state/durable_state.cc
+    state/local_peer.cc
     state/promises.cc
+    state/witness.cc
     types.cc
   DEPS base)
 # What a host of the core needs: docs/raft-library.md.
@@ -37,12 +38,25 @@ rutile_library(raft_testing
 rutile_test(raft
   SOURCES
     conf_change_test.cc
+    core/election_timer_test.cc
+    core/forwarded_reads_test.cc
+    core/hibernation_test.cc
+    core/vote_tracker_test.cc
+    leader/leader_transfer_test.cc
+    leader/leadership_test.cc
+    leader/priority_handover_test.cc
     leader/progress_test.cc
+    leader/progress_tracker_test.cc
     leader/read_rounds_test.cc
+    leader/replicator_test.cc
     log_tail_test.cc
     log_tail_twin_test.cc
     quorum_test.cc
     ring_queue_test.cc
+    state/backpressure_test.cc
+    state/configuration_history_test.cc
+    state/durable_state_test.cc
+    state/local_peer_test.cc
     testing/etcd_differences.cc
     testing/etcd_node.cc
     testing/etcd_script.cc

@@ -11,7 +11,7 @@ namespace {
 
 using Ids = PeerIds;
 
-bool Has(const Ids& ids, PeerId id) { return std::binary_search(ids.begin(), ids.end(), id); }
+bool Includes(const Ids& ids, PeerId id) { return std::binary_search(ids.begin(), ids.end(), id); }
 
 void Add(Ids& ids, PeerId id) {
   const auto at = std::lower_bound(ids.begin(), ids.end(), id);
@@ -37,7 +37,7 @@ void Take(Configuration& to, const ChangeStep& step) {
       return Add(to.voters, id);
     case ChangeStep::Kind::kAddLearner:
       Remove(to.voters, id);
-      return Add(Has(to.outgoing, id) ? to.learners_next : to.learners, id);
+      return Add(Includes(to.outgoing, id) ? to.learners_next : to.learners, id);
     case ChangeStep::Kind::kRemove:
       Remove(to.voters, id);
       Remove(to.learners, id);

@@ -166,10 +166,6 @@ void LogTail::Reset(LogId id) {
   CheckInvariants();
 }
 
-bool LogTail::HasWrite() const {
-  return submitted_ < last_.index || cut_pending_ || reset_pending_;
-}
-
 void LogTail::TakeWrite(Term term, Write& write) {
   RUTILE_CHECK(term >= last_.term, DebugString());
   issued_write_ = issued_write_.Next();

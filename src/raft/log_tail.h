@@ -127,7 +127,7 @@ class LogTail {
     bool cut = false;  // Entries after slice.prev are on disk or on their way, and must go.
     LogSlice slice = {};
   };
-  bool HasWrite() const;
+  bool HasWrite() const { return submitted_ < last_.index || cut_pending_ || reset_pending_; }
   // Takes all that was not yet submitted, or only a fresh mark when there is nothing (the caller
   // has a hard state to write). `term` is the replica's.
   Write TakeWrite(Term term) {

@@ -44,7 +44,10 @@ Effects Raft::ReadIndex(Instant now, ReadId id, Rare<std::string> context) {
   return core_->ReadIndex(now, id, std::move(context));
 }
 
-std::optional<Instant> Raft::LeaseUntil() const { return core_->LeaseUntil(); }
+std::optional<Instant> Raft::LeaseUntil() const {
+  const Leadership* leadership = core_->leadership();
+  return leadership == nullptr ? std::nullopt : leadership->LeaseUntil(core_->self());
+}
 
 Effects Raft::Campaign(Instant now) { return core_->Campaign(now); }
 
@@ -82,20 +85,23 @@ void Raft::CompactTo(Index index) { core_->CompactTo(index); }
 
 std::size_t Raft::Evict(std::size_t keep_bytes) { return core_->Evict(keep_bytes); }
 
-PeerId Raft::id() const { return core_->id(); }
-Term Raft::term() const { return core_->term(); }
-Role Raft::role() const { return core_->role(); }
-PeerId Raft::leader() const { return core_->leader(); }
-const HardState& Raft::hard_state() const { return core_->hard_state(); }
-const LogTail& Raft::tail() const { return core_->tail(); }
-const Configuration& Raft::configuration() const { return core_->configuration(); }
+PeerId Raft::id() const { return core_->self().id(); }
+Term Raft::term() const { return core_->self().term(); }
+Role Raft::role() const { return core_->self().role(); }
+PeerId Raft::leader() const { return core_->self().leader(); }
+const HardState& Raft::hard_state() const { return core_->self().hard_state(); }
+const LogTail& Raft::tail() const { return core_->self().tail(); }
+const Configuration& Raft::configuration() const { return core_->self().configuration(); }
 const Configuration& Raft::ConfigurationAt(Index index) const {
-  return core_->ConfigurationAt(index);
+  return core_->self().configurations().At(index);
 }
-Limits Raft::limits() const { return core_->limits(); }
-Index Raft::configuration_since() const { return core_->configuration_since(); }
-Index Raft::catch_up_mark() const { return core_->catch_up_mark(); }
-bool Raft::HasCommittedInTerm() const { return core_->HasCommittedInTerm(); }
+Limits Raft::limits() const { return core_->self().limits(); }
+Index Raft::configuration_since() const { return core_->self().configurations().since().index; }
+Index Raft::catch_up_mark() const {
+  const Leadership* leadership = core_->leadership();
+  return leadership == nullptr ? Index() : leadership->catch_up_mark();
+}
+bool Raft::HasCommittedInTerm() const { return core_->self().HasCommittedInTerm(); }
 Effects Raft::OnPeerLiveness(Instant now, PeerId peer, bool live) {
   return core_->OnPeerLiveness(now, peer, live);
 }
@@ -106,7 +112,10 @@ Effects Raft::Hasten(Instant now) { return core_->Hasten(now); }
 
 bool Raft::poisoned() const { return core_->poisoned(); }
 std::vector<PeerStatus> Raft::Peers() const { return core_->Peers(); }
-Index Raft::LowestMatch() const { return core_->LowestMatch(); }
+Index Raft::LowestMatch() const {
+  const Leadership* leadership = core_->leadership();
+  return leadership == nullptr ? Index() : leadership->followers().LowestMatch(tail().last().index);
+}
 Index Raft::KeptFrom() const { return core_->KeptFrom(); }
 std::vector<PeerId> Raft::StopKeeping(Index below) { return core_->StopKeeping(below); }
 std::string Raft::DebugString() const { return core_->DebugString(); }

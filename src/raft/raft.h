@@ -253,7 +253,7 @@ class Raft {
   std::string DebugString() const;
 
  private:
-  class Core;  // core.h
+  class Core;  // core/core.h
   std::unique_ptr<Core> core_;
 };
 

@@ -211,8 +211,8 @@ class Page(unittest.TestCase):
     def test_check_that_fails_ends_the_page(self):
         if not ARGUMENTS.planted:
             self.skipTest('only with --planted')
-        old = '  if (!tail_.Append(std::move(message.slice))) {'
-        edits = [('src/raft/core/raft_append.cc', old, f'  RUTILE_CHECK(verified.index < Index(20));\n{old}')]
+        old = '  if (!tail.Append(std::move(message.slice))) {'
+        edits = [('src/raft/core/core_follower.cc', old, f'  RUTILE_CHECK(verified.index < Index(20));\n{old}')]
         with tempfile.TemporaryDirectory() as folder:
             planter = planting.Planter(ARGUMENTS.rutile.resolve().parents[2], 'rutile')
             rutile, misfit = planter.plant(edits, pathlib.Path(folder))

@@ -1,285 +1,384 @@
+// The frame of every call, and the routing of inputs to the components.
+
 #include "raft/core/core.h"
 
-#include <algorithm>
 #include <utility>
 
 #include "base/check.h"
-#include "base/diagnostics/buggify.h"
 #include "base/diagnostics/probe.h"
 
 namespace rutile::raft {
-namespace {
-
-// std::optional clears all memory of what it makes of nothing, which takes longer than the rest.
-struct NewWrite {
-  operator LogWrite() const {  // NOLINT(google-explicit-constructor)
-    LogWrite write;
-    return write;
-  }
-};
-
-}  // namespace
 
 Raft::Core::Core(const Options& options, Start start, Random& random, Instant now)
-    : options_(options),
-      random_(random),
-      now_(now),
-      tail_(std::move(start.tail)),
-      hard_state_(start.hard_state),
-      submitted_state_(start.hard_state),
-      // Before a restart votes may have been refused by a promise that is forgotten now.
-      refuse_votes_until_(start.fresh ? now : now + options.vote_refusal),
-      forwarded_(random.Next() >> 1) {
-  RUTILE_CHECK(!options_.id.IsZero());
-  RUTILE_CHECK(options_.heartbeat_ticks > 0);
-  RUTILE_CHECK(options_.heartbeat_ticks < options_.election_ticks);
-  RUTILE_CHECK(options_.lease < options_.vote_refusal);
-  RUTILE_CHECK(options_.max_inflight_messages > 0 && options_.max_inflight_bytes > 0);
-  RUTILE_CHECK(tail_.last().term <= hard_state_.term, "the log is ahead of the hard state");
-  RUTILE_CHECK(start.configuration.IsValid(), ToString(start.configuration));
-
-  // As long as its place is right it does not matter that older ones are not known: nothing is cut
-  // below what was applied.
-  configurations_.emplace_back(LogId{*tail_.TermAt(tail_.applied()), tail_.applied()},
-                               std::move(start.configuration));
-  const Index resident = tail_.first_resident();
-  if (resident <= tail_.last().index) {
-    NoteConfigurations(tail_.Read(resident.Prev(), tail_.last().index, SIZE_MAX)->entries);
+    // Before a restart the peer may have promised to refuse votes, and it has forgotten that.
+    : timer_(random, start.fresh ? now : now + options.vote_refusal),
+      self_(options, std::move(start), now),
+      forwarded_reads_(random.Next() >> 1) {
+  const LogTail& tail = self_.tail();
+  if (const Index resident = tail.first_resident(); resident <= tail.last().index) {
+    FollowConfigurations(tail.Read(resident.Prev(), tail.last().index, SIZE_MAX)->entries);
   }
-  ResetElectionTimer();
+  timer_.Reset(options);
   CheckInvariants();
-  if (options_.observer != nullptr) options_.observer->OnStart(View(), hard_state_);
+  if (options.observer != nullptr) options.observer->OnStart(self_.View(), self_.hard_state());
 }
 
-void Raft::Core::Begin(Instant now, const CoreInput& input, Effects& effects) {
-  RUTILE_CHECK(now >= now_, "time went back");
-  now_ = now;
-  out_ = &effects;
-  if (options_.observer != nullptr && !poisoned()) options_.observer->OnInput(View(), input);
-  if (options_.quiet && !poisoned()) WakeFor(input);
-}
-
-CoreView Raft::Core::View() const {
-  return {.id = id(),
-          .term = term(),
-          .vote = hard_state_.vote,
-          .impaired = IsImpaired(),
-          .role = role_,
-          .leader = leader_,
-          .base = tail_.base(),
-          .last = tail_.last(),
-          .applied = tail_.applied(),
-          .applying = tail_.applying(),
-          .committed = tail_.committed(),
-          .durable = tail_.durable(),
-          .submitted = tail_.submitted(),
-          .first_resident = tail_.first_resident(),
-          .resident_bytes = tail_.resident_bytes(),
-          .apply_before_durable = options_.apply_before_durable,
-          .configuration = &configuration(),
-          .base_configuration = &configurations_.front().second,
-          .tail = &tail_};
-}
-
-void Raft::Core::TellProgress(PeerId peer, const Progress& progress) const {
-  if (options_.observer == nullptr) return;
-  options_.observer->OnProgress(View(), peer, progress.match(), progress.next());
-}
+// --- The frame of a call.
 
 void Raft::Core::Finish() {
+  Effects& out = self_.effects();
   if (poisoned()) {
-    // Only what tells the host; nothing that the broken state would say to others.
-    fresh_->clear();
-    *out_ = {.reads = std::move(out_->reads), .state_changed = true, .poisoned = *poisoned_};
-    if (options_.observer != nullptr) options_.observer->OnFinish(View(), *out_);
-    return;
+    // The host learns of the failure, but nothing that stems from the broken state reaches others.
+    out = {.reads = std::move(out.reads), .state_changed = true, .poisoned = *poisoned_};
+  } else {
+    if (leadership_ && leadership_->membership_unsettled()) {
+      if (!leadership_->SettleMembership(self_)) BecomeFollower(self_.term(), PeerId());
+    }
+    self_.Flush();
+    CheckInvariants();
   }
-  if (IsImpaired()) NoteMended();
-  TakeWrite();
-  TellRoom();
-  for (auto& [message, covers] : *fresh_) Settle(std::move(message), covers);
-  const std::size_t page_bytes =
-      RUTILE_BUGGIFY("buggify raft: one entry is handed out") ? 0 : options_.max_hand_out_bytes;
-  tail_.HandOut({.is_leader = role_ == Role::kLeader,
-                 .term = term(),
-                 .before_durable = options_.apply_before_durable,
-                 .max_bytes = page_bytes},
-                out_->committed);
-  NotePressure();
-  RUTILE_SOMETIMES(tail_.applying() > tail_.durable(), "raft: handed out before it is durable");
-  CheckInvariants();
-  if (options_.observer != nullptr) options_.observer->OnFinish(View(), *out_);
+  if (Observer* observer = self_.options().observer) observer->OnFinish(self_.View(), out);
 }
 
-void Raft::Core::TakeWrite() {
-  hard_state_.commit = tail_.committed();
-  const bool new_state = hard_state_.term != submitted_state_.term ||
-                         hard_state_.vote != submitted_state_.vote ||
-                         hard_state_.impaired_until != submitted_state_.impaired_until;
-  if (!new_state && !tail_.HasWrite()) return;
-  const bool reset = tail_.reset_pending();
-  LogWrite& write = out_->write.emplace(NewWrite());
-  tail_.TakeWrite(term(), write.log);
-  // A new commit index alone is not worth a write: it rides along.
-  if (hard_state_ != submitted_state_) {
-    write.hard_state = submitted_state_ = hard_state_;
+void Raft::Core::CheckInvariants() const {
+  const Role role = self_.role();
+  const bool leads = role == Role::kLeader;
+  const bool campaigns = role == Role::kPreCandidate || role == Role::kCandidate;
+  RUTILE_CHECK(self_.tail().last().term <= self_.term(), DebugString());
+  RUTILE_CHECK(leads == (self_.leader() == self_.id()), DebugString());
+  RUTILE_CHECK(leads == (leadership_ != nullptr), DebugString());
+  RUTILE_CHECK(campaigns == (votes_ != nullptr), DebugString());
+  RUTILE_CHECK(role != Role::kCandidate || self_.hard_state().vote == self_.id(), DebugString());
+  RUTILE_CHECK(!self_.impaired() || role == Role::kFollower, DebugString());
+  RUTILE_CHECK(!campaigns || !hibernation_.hibernating(), DebugString());
+  if (!leads) return;
+  for (const auto& [id, peer] : leadership_->followers()) {
+    RUTILE_CHECK(peer.match() <= self_.tail().last().index, DebugString());
+    peer.CheckInvariants();
   }
-  if (new_state || reset) state_write_ = write.log.mark.write;
 }
 
-void Raft::Core::Promise(Message&& message, Index covers) {
-  fresh_->emplace_back(std::move(message), covers);
+// --- Ticks and messages.
+
+Effects Raft::Core::Tick(Instant now) {
+  return Run(now, {.kind = CoreInput::Kind::kTick}, [this] {
+    if (hibernation_.hibernating()) return;
+    handover_.Tick();
+    if (leadership_) return TickLeader();
+    if (!forwarded_reads_.empty()) FailReads(forwarded_reads_.Tick());
+    TickElection();
+  });
 }
 
-void Raft::Core::DropPromises() {
-  promises_.DropAll();
-  fresh_->clear();
+void Raft::Core::TickLeader() {
+  Leadership& leadership = *leadership_;
+  if (!leadership.TickQuorum(self_, handover_)) return BecomeFollower(self_.term(), PeerId());
+  hibernation_.OnLeaderTick(self_, leadership);
+  if (leadership.TickHeartbeat(self_) && !hibernation_.SkipHeartbeat(self_, leadership)) {
+    if (hibernation_.ShouldRequest(self_, leadership)) {
+      RUTILE_SOMETIMES(true, "raft: a leader proposes to go quiet");
+      leadership.SendPeriodicHeartbeat(self_, &hibernation_.live_peers());
+      hibernation_.MaybeHibernate(self_, leadership);  // There may be no follower to wait for.
+    } else {
+      leadership.SendPeriodicHeartbeat(self_);
+    }
+  }
+  leadership.TickTransfer(self_);
 }
 
-void Raft::Core::Settle(Message&& message, Index covers) {
-  RUTILE_CHECK(covers <= tail_.last().index, ToString(message));
-  // What it acknowledges is in the newest write at the latest, or on disk.
-  const bool log_waits = covers > tail_.durable();
-  const WriteNumber write = log_waits ? tail_.issued_write() : state_write_;
-  if (write <= tail_.durable_write() && !log_waits) return Send(std::move(message));
-  promises_.Hold(std::move(message), {.term = term(),
-                                      .epoch = tail_.epoch(),
-                                      .index = log_waits ? covers : Index(),
-                                      .write = write});
+Effects Raft::Core::Step(Instant now, Message&& message) {
+  return Run(now, {.kind = CoreInput::Kind::kMessage, .message = &message}, [&] {
+    if (message.to != self_.id() || message.from == self_.id() || message.from.IsZero()) return;
+    if (AdmitTerm(message)) Dispatch(message);
+  });
 }
+
+// Raft 5.1. An admitted message is of the peer's own term, except for pre-votes, which name a
+// future term, and for snapshots.
+bool Raft::Core::AdmitTerm(const Message& message) {
+  const Term term = self_.term();
+  switch (message.type) {
+    case MessageType::kPreVote: return true;
+    case MessageType::kPreVoteReply:
+      if (message.granted) return message.term == term.Next();
+      break;
+    case MessageType::kVote:
+      // A vote request does not depose a live leader, whatever its term (Raft 6.4.1 and 9.6).
+      if (!message.transfer && message.term >= term && RefusesVotes()) return false;
+      break;
+    case MessageType::kSnapshot:
+      // A snapshot holds only committed entries, so it stays valid after its sender was deposed.
+      if (message.term < term) return true;
+      break;
+    default: break;
+  }
+  if (message.term < term) {
+    AnswerStale(message);
+    return false;
+  }
+  if (message.term > term) {
+    const bool leads =
+        message.type == MessageType::kAppend || message.type == MessageType::kHeartbeat;
+    BecomeFollower(message.term, leads ? message.from : PeerId());
+  }
+  return true;
+}
+
+// Tells the sender of a request that its term is over. No other peer may be able to reach it, and
+// until it knows, it disrupts the group or is stuck.
+void Raft::Core::AnswerStale(const Message& message) {
+  switch (message.type) {
+    case MessageType::kVote:
+      return self_.Promise(self_.Make(MessageType::kVoteReply, message.from));
+    case MessageType::kAppend: {
+      Message reply = self_.Make(MessageType::kAppendReply, message.from);
+      reply.rejected = true;
+      reply.match = message.slice.prev.index;
+      return self_.Promise(std::move(reply));
+    }
+    case MessageType::kHeartbeat:
+      return self_.Promise(self_.Make(MessageType::kHeartbeatReply, message.from));
+    case MessageType::kReadIndex: {
+      Message reply = self_.Make(MessageType::kReadIndexReply, message.from);
+      reply.read = message.read;
+      return self_.Promise(std::move(reply));
+    }
+    default: return;
+  }
+}
+
+void Raft::Core::Dispatch(Message& message) {
+  switch (message.type) {
+    case MessageType::kPreVote: return HandlePreVote(message);
+    case MessageType::kPreVoteReply: return HandlePreVoteReply(message);
+    case MessageType::kVote: return HandleVote(message);
+    case MessageType::kVoteReply: return HandleVoteReply(message);
+    case MessageType::kTimeoutNow: return HandleTimeoutNow(message);
+    case MessageType::kAppend: return HandleAppend(message);
+    case MessageType::kHeartbeat: return HandleHeartbeat(message);
+    case MessageType::kSnapshot: return HandleSnapshot(message);
+    case MessageType::kReadIndex: return HandleReadIndex(message);
+    case MessageType::kReadIndexReply: return HandleReadIndexReply(message);
+    case MessageType::kAppendReply:
+      if (leadership_) leadership_->HandleAppendReply(self_, message);
+      return;
+    case MessageType::kHeartbeatReply:
+      if (leadership_ && leadership_->HandleHeartbeatReply(self_, message)) {
+        hibernation_.MaybeHibernate(self_, *leadership_);
+      }
+      return;
+  }
+}
+
+// --- Requests of the host.
+
+ProposeResult Raft::Core::Propose(Instant now, std::span<Bytes> payloads) {
+  RUTILE_CHECK(!payloads.empty());
+  ProposeResult result;
+  if (!leadership_) {
+    result.outcome = poisoned() ? ProposeError::kPoisoned : ProposeError::kNotLeader;
+  } else if (const std::optional<ProposeError> error = leadership_->CheckProposal(self_)) {
+    result.outcome = *error;
+  } else {
+    result.outcome = Proposed{.id = {self_.term(), self_.tail().last().index.Next()}};
+    Run(now, {.kind = CoreInput::Kind::kPropose}, result.effects,
+        [&] { leadership_->Propose(self_, payloads); });
+  }
+  return result;
+}
+
+std::pair<Result<Proposed>, Effects> Raft::Core::ProposeChange(Instant now,
+                                                               const ConfigurationChange& change) {
+  if (poisoned()) return {Status(Code::kInternal, "the replica is poisoned"), Effects()};
+  if (!leadership_) return {Status(Code::kUnavailable, "this peer does not lead"), Effects()};
+  Result<Configuration> next = leadership_->CheckChange(self_, change);
+  if (!next.ok()) return {next.status(), Effects()};
+  const Proposed proposed{.id = {self_.term(), self_.tail().last().index.Next()}};
+  return {proposed, Run(now, {.kind = CoreInput::Kind::kPropose}, [&] {
+            leadership_->AppendConfiguration(self_, next.value(), change.context);
+          })};
+}
+
+Effects Raft::Core::ReadIndex(Instant now, ReadId id, Rare<std::string> context) {
+  if (poisoned()) return {.reads = {{.id = id}}};
+  return Run(now, {.kind = CoreInput::Kind::kReadIndex}, [&] {
+    if (self_.options().witness) {
+      FailReads({id});  // A witness has no data to serve.
+    } else if (leadership_) {
+      leadership_->Read(self_, {.from = self_.id(), .id = id, .context = std::move(context)});
+    } else if (self_.leader().IsZero()) {
+      RUTILE_SOMETIMES(true, "raft: a read while no leader is known");
+      FailReads({id});
+    } else {
+      Message& message = self_.Send(MessageType::kReadIndex, self_.leader());
+      message.read = forwarded_reads_.Add(id, self_.options().election_ticks);
+      message.context = std::move(context);
+    }
+  });
+}
+
+void Raft::Core::HandleReadIndex(Message& message) {
+  if (leadership_) {
+    return leadership_->Read(
+        self_, {.from = message.from, .id = message.read, .context = std::move(message.context)});
+  }
+  RUTILE_SOMETIMES(true, "raft: a read forwarded to who does not lead");
+  // A reply without an index tells the sender to ask again.
+  Message& reply = self_.Send(MessageType::kReadIndexReply, message.from);
+  reply.read = message.read;
+  reply.context = std::move(message.context);
+}
+
+Effects Raft::Core::ForceCommit(Instant now) {
+  return Run(now, {.kind = CoreInput::Kind::kCampaign},
+             [this] { self_.tail().CommitTo(self_.tail().last().index); });
+}
+
+Effects Raft::Core::Beat(Instant now) {
+  return Run(now, {.kind = CoreInput::Kind::kReadIndex}, [this] {
+    if (leadership_) leadership_->SendHeartbeat(self_);
+  });
+}
+
+Effects Raft::Core::TransferLeadership(Instant now, PeerId to) {
+  return Run(now, {.kind = CoreInput::Kind::kTransfer}, [&] {
+    if (leadership_) leadership_->TransferTo(self_, to);
+  });
+}
+
+Effects Raft::Core::SetPriority(Instant now, std::int32_t priority) {
+  // The other peers learn the new priority from the next heartbeat round.
+  return Run(now, {.kind = CoreInput::Kind::kPriority}, [&] { self_.set_priority(priority); });
+}
+
+Effects Raft::Core::SetLimits(Instant now, const Limits& limits) {
+  return Run(now, {.kind = CoreInput::Kind::kLimits}, [&] {
+    self_.SetLimits(limits);
+    if (leadership_) leadership_->replicator().ResumeStreams(self_);
+  });
+}
+
+std::vector<PeerId> Raft::Core::StopKeeping(Index below) {
+  if (leader_kept_from_ < below) leader_kept_from_ = Index();
+  return leadership_ ? leadership_->followers().StopKeeping(below) : std::vector<PeerId>();
+}
+
+// --- Completions.
 
 Effects Raft::Core::OnDurable(Instant now, const Mark& mark) {
   return Run(now, {.kind = CoreInput::Kind::kDurable, .mark = &mark}, [&] {
-    RUTILE_SOMETIMES(mark.epoch < tail_.epoch(), "raft: a write is acknowledged after a cut");
-    RUTILE_SOMETIMES(mark.term < term(), "raft: a write of an older term is acknowledged");
-    const bool moved = tail_.OnDurable(mark);
-    writing_.DoneUpTo(tail_.durable_write().value());
-    promises_.Release(id(), tail_, out_->messages);
-    if (own_vote_pending_ && state_write_ <= tail_.durable_write()) {
-      own_vote_pending_ = false;
-      Tell(CoreChange::kOwnVote);
-      RecordVote(id(), true);
+    const bool advanced = self_.OnDurable(mark);
+    if (votes_ && votes_->own_vote_pending() && self_.IsVoteDurable()) {
+      votes_->OnOwnVoteDurable();
+      self_.Notify(CoreChange::kOwnVote);
+      RecordVote(self_.id(), true);
     }
-    if (moved && role_ == Role::kLeader) {
-      Tell(CoreChange::kOwnDurable);
-      MaybeCommit();
-      SendToWitnesses();
-    }
+    if (advanced && leadership_) leadership_->OnDurable(self_);
   });
 }
 
 Effects Raft::Core::OnApplied(Instant now, Index index) {
-  return Run(now, {.kind = CoreInput::Kind::kApplied, .index = index}, [&] {
-    // After a reset completions of what was handed out before it are still on their way.
-    RUTILE_SOMETIMES(index <= tail_.applied(), "raft: applied before a reset is told after it");
-    if (index > tail_.applied() && index <= tail_.applying()) tail_.OnApplied(index);
-    applying_.DoneUpTo(tail_.applied().value());
+  return Run(now, {.kind = CoreInput::Kind::kApplied, .index = index},
+             [&] { self_.OnApplied(index); });
+}
+
+Effects Raft::Core::OnColdRead(Instant now, const ColdRead& read, LogSlice slice) {
+  return Run(now, {.kind = CoreInput::Kind::kColdRead}, [&] {
+    if (leadership_) leadership_->replicator().OnColdRead(self_, read, std::move(slice));
   });
 }
 
-void Raft::Core::CompactTo(Index index) {
-  tail_.CompactTo(std::min({index, tail_.applied(), tail_.durable()}));
-  // The newest configuration at or below base is the one in force there.
-  while (configurations_.size() > 1 && configurations_[1].first.index <= tail_.base().index) {
-    configurations_.erase(configurations_.begin());
+Effects Raft::Core::OnSnapshotSent(Instant now, PeerId to_peer, LogId id, bool sent) {
+  return Run(now, {.kind = CoreInput::Kind::kSnapshotSent}, [&] {
+    if (leadership_) leadership_->replicator().OnSnapshotSent(self_, to_peer, id, sent);
+  });
+}
+
+Effects Raft::Core::OnUnreachable(Instant now, PeerId peer) {
+  return Run(now, {.kind = CoreInput::Kind::kUnreachable}, [&] {
+    if (leadership_) leadership_->replicator().OnUnreachable(peer);
+  });
+}
+
+// --- Waking from hibernation.
+
+Effects Raft::Core::OnPeerLiveness(Instant now, PeerId peer, bool live) {
+  return Run(now, {.kind = CoreInput::Kind::kLiveness}, [&] {
+    if (!hibernation_.SetLive(peer, live)) return;
+    if (leadership_) {
+      const bool wakes = hibernation_.OnFollowerLiveness(self_, *leadership_, peer);
+      if (wakes && hibernation_.hibernating()) WakeLeader(/*send_heartbeat=*/true);
+    } else if (peer == self_.leader() && !live && hibernation_.hibernating()) {
+      RUTILE_SOMETIMES(true, "raft: a quiet follower's leader dies");
+      WakeFollower(/*leader_is_down=*/true);
+    }
+  });
+}
+
+void Raft::Core::WakeFor(const CoreInput& input) {
+  if (leadership_) {
+    // The append of a proposal wakes the followers as well as a heartbeat does.
+    return WakeLeader(!hibernation_.backed() || input.kind != CoreInput::Kind::kPropose);
   }
-  if (options_.observer != nullptr) options_.observer->OnLetGo(View());
+  WakeFollower(/*leader_is_down=*/false);
+  const PeerId leader = self_.leader();
+  if (leader.IsZero() || (input.message != nullptr && input.message->from == leader)) return;
+  RUTILE_SOMETIMES(true, "raft: a follower wakes its leader");
+  // A stray candidate must not win only because the followers have not heard their leader lately.
+  timer_.ExtendRefusal(self_.options(), self_.now());
+  // This reply answers no round. It only says that the follower is awake.
+  self_.Promise(self_.Make(MessageType::kHeartbeatReply, leader));
 }
 
-std::size_t Raft::Core::Evict(std::size_t keep_bytes) {
-  const std::size_t freed = tail_.Evict(keep_bytes);
-  if (freed > 0 && options_.observer != nullptr) options_.observer->OnLetGo(View());
-  return freed;
+void Raft::Core::WakeLeader(bool send_heartbeat) {
+  hibernation_.Wake(self_.options());
+  leadership_->OnWake();
+  if (send_heartbeat) leadership_->SendPeriodicHeartbeat(self_);
 }
 
-bool Raft::Core::HasCommittedInTerm() const {
-  return role_ == Role::kLeader && tail_.TermAt(tail_.committed()) == std::optional(term());
+void Raft::Core::WakeFollower(bool leader_is_down) {
+  hibernation_.Wake(self_.options());
+  timer_.OnWake(self_.options(), leader_is_down);
 }
 
-Message Raft::Core::Make(MessageType type, PeerId to) const {
-  Message message;
-  message.type = type;
-  message.from = id();
-  message.to = to;
-  message.term = term();
-  return message;
-}
-
-Message& Raft::Core::Send(MessageType type, PeerId to) {
-  Message& message = out_->messages.emplace_back();
-  message.type = type;
-  message.from = id();
-  message.to = to;
-  message.term = term();
-  return message;
-}
-
-void Raft::Core::Poison(std::string why) {
-  if (poisoned()) return;
-  if (role_ == Role::kLeader) LeaveLeadership();
-  AbandonForwarded();
-  role_ = Role::kFollower;
-  leader_ = PeerId();
-  votes_ = {};
-  own_vote_pending_ = false;
-  takes_over_ = false;
-  DropPromises();
-  quiet_ = false;
-  poisoned_ = std::move(why) + ": " + DebugString();
-}
-
-void Raft::Core::CheckInvariants() const {
-  const bool leads = role_ == Role::kLeader;
-  RUTILE_CHECK(tail_.last().term <= term(), DebugString());
-  RUTILE_CHECK(submitted_state_.term <= term(), DebugString());
-  RUTILE_CHECK(leads == (leader_ == id()), DebugString());
-  RUTILE_CHECK(leads || (peers_.empty() && transferee_.IsZero()), DebugString());
-  RUTILE_CHECK(role_ != Role::kCandidate || hard_state_.vote == id(), DebugString());
-  RUTILE_CHECK(!IsImpaired() || role_ == Role::kFollower, DebugString());
-  RUTILE_CHECK(!quiet_ || leads || role_ == Role::kFollower, DebugString());
-  RUTILE_CHECK(!own_vote_pending_ || role_ == Role::kCandidate, DebugString());
-  RUTILE_CHECK(!configurations_.empty());
-  for (const auto& [peer, progress] : peers_) {
-    RUTILE_CHECK(progress.match() <= tail_.last().index, DebugString());
-    progress.CheckInvariants();
-  }
-}
+// --- Status.
 
 std::vector<PeerStatus> Raft::Core::Peers() const {
   std::vector<PeerStatus> all;
-  all.reserve(peers_.size());
-  for (const auto& [peer, progress] : peers_) {
-    all.push_back({.id = peer,
-                   .match = progress.match(),
-                   .next = progress.next(),
-                   .state = std::string(ToString(progress.state())),
-                   // Nobody answers a quiet leader.
-                   .active = quiet_ ? IsLive(peer) : progress.active(),
-                   .lately_active = quiet_ ? IsLive(peer) : progress.lately_active(),
-                   .paused = !progress.CanSend(window()),
-                   .inflight = progress.inflight(),
-                   .priority = progress.priority(),
-                   .applied = progress.applied(),
-                   .room = progress.room()});
+  if (!leadership_) return all;
+  all.reserve(leadership_->followers().size());
+  // Followers do not reply to a hibernating leader, so the liveness of their nodes stands in.
+  const bool hibernating = hibernation_.hibernating();
+  for (const auto& [id, peer] : leadership_->followers()) {
+    all.push_back({.id = id,
+                   .match = peer.match(),
+                   .next = peer.next(),
+                   .state = std::string(ToString(peer.state())),
+                   .active = hibernating ? hibernation_.IsLive(id) : peer.active(),
+                   .lately_active = hibernating ? hibernation_.IsLive(id) : peer.lately_active(),
+                   .paused = !peer.CanSend(Replicator::WindowOf(self_.options())),
+                   .inflight = peer.inflight(),
+                   .priority = peer.priority(),
+                   .applied = peer.applied(),
+                   .room = peer.room()});
   }
   return all;
 }
 
-Index Raft::Core::LowestMatch() const {
-  if (role_ != Role::kLeader) return Index();
-  Index lowest = tail_.last().index;
-  for (const auto& [peer, progress] : peers_) lowest = std::min(lowest, progress.match());
-  return lowest;
+Index Raft::Core::KeptFrom() const {
+  return leadership_ ? leadership_->followers().KeptFrom() : leader_kept_from_;
 }
 
 std::string Raft::Core::DebugString() const {
-  std::string text = "peer " + ToString(id()) + " " + std::string(raft::ToString(role_)) +
-                     (quiet_ ? " quiet" : "") + " leader " + ToString(leader_) + " " +
-                     raft::ToString(hard_state_) + " " + raft::ToString(configuration()) + " log " +
-                     tail_.DebugString();
-  for (const auto& [peer, progress] : peers_) {
-    text += " [" + ToString(peer) + " " + std::string(raft::ToString(progress.state())) +
-            " match " + ToString(progress.match()) + " next " + ToString(progress.next()) + "]";
+  std::string text = "peer " + ToString(self_.id()) + " " +
+                     std::string(raft::ToString(self_.role())) + (is_quiet() ? " quiet" : "") +
+                     " leader " + ToString(self_.leader()) + " " +
+                     raft::ToString(self_.hard_state()) + " " +
+                     raft::ToString(self_.configuration()) + " log " + self_.tail().DebugString();
+  if (!leadership_) return text;
+  for (const auto& [id, peer] : leadership_->followers()) {
+    text += " [" + ToString(id) + " " + std::string(raft::ToString(peer.state())) + " match " +
+            ToString(peer.match()) + " next " + ToString(peer.next()) + "]";
   }
   return text;
 }

@@ -98,14 +98,10 @@ class Progress {
   bool is_long_silent() const { return silent_looks_ >= kLongSilence; }
   // Since the leader looked for the last time but one: just after it has looked, nobody is active.
   bool lately_active() const { return active_ || was_active_; }
-  // The newest heartbeat round when it was last sent something to answer, or given up on.
-  Round asked_at() const { return asked_at_; }
-  void set_asked_at(Round round) {
-    asked_at_ = round;
-    beat_since_ = Round();
-  }
-  // The first beat of the clock after that; zero before it. Who has answered it without what was
-  // asked for has not got the question.
+  // Call this when the follower is sent something to answer, or an attempt to send has failed.
+  void RestartRetransmitTimer() { beat_since_ = Round(); }
+  // The first periodic heartbeat round after that call, or zero before it. A follower that answers
+  // this round but not the earlier message has not received the message.
   Round beat_since() const { return beat_since_; }
   void NoteBeat(Round round) {
     if (beat_since_.IsZero()) beat_since_ = round;
@@ -159,7 +155,6 @@ class Progress {
   Index told_commit_ = {};
   Index applied_ = {};
   std::uint64_t room_ = kAnyRoom;
-  Round asked_at_ = {};
   Round beat_since_ = {};
   Round answered_round_ = {};
   RingQueue<InFlight, 1> inflight_ = {};  // kReplicate only; `last` rises.

@@ -1,98 +1,62 @@
 #pragma once
 
-#include <cstdint>
-#include <memory>
 #include <optional>
+#include <string>
 #include <utility>
 #include <vector>
 
-#include "base/small_vector.h"
+#include "base/rare.h"
 #include "base/time.h"
 #include "raft/ring_queue.h"
 #include "raft/types.h"
 
 namespace rutile::raft {
 
-// The leader's side of linearizable reads (Raft 6.4) and of its lease.
+// Numbers a leader's heartbeat rounds, and derives from their replies which reads may be served
+// (Raft 6.4) and when the lease starts.
 //
-// Each heartbeat round has a number of its own. A read rides on a round that is sent after the read
-// arrived: an answer to an older round says nothing about the time since. When a quorum has
-// answered round r, all reads with rounds up to r may be served, and the lease runs from the
-// instant at which r was sent: each of that quorum refuses votes for longer than the lease from a
-// later instant on. It owns nothing before its first round or read: most peers do not lead.
+// A read waits for a round that is sent after it arrived, because a reply to an older round says
+// nothing about the time since. When a quorum has answered round r, the reads of all rounds up to r
+// may be served. The lease runs from the time at which r was sent: every member of that quorum
+// received it later, and refuses votes for longer than the lease.
+//
+// Not thread-safe: owned by Leadership.
 class ReadRounds {
  public:
   struct Read {
-    PeerId from = {};  // Who asked.
-    ReadId id = {};    // The asker's.
-    Index index = {};  // The commit index when it arrived: what must be applied to answer.
-    Rare<std::string> context = {};  // Goes back to who asked.
+    PeerId from = {};  // The peer that asked.
+    ReadId id = {};    // Chosen by that peer.
+    Index index = {};  // The commit index on arrival, which must be applied before the read.
+    Rare<std::string> context = {};  // Returned with the answer.
   };
 
   void Add(Read read);
-  // Whether a round should be sent now for reads that wait for one. At most one such is on its way:
+  // Whether waiting reads need a new round now. At most one round with reads is in flight, and the
   // reads that arrive meanwhile share the next.
   bool WantsRound() const;
-  // A round is sent at `now`. Reads that wait ride on it.
+  // Starts a round at `now`, which carries the reads that have none yet.
   Round Start(Instant now);
-  // A quorum, this leader counted, has answered `round`. Returns the reads that may be served.
+  // Records that a quorum has answered `round`, and returns the reads that may be served.
   std::vector<Read> Confirm(Round round);
-  Round sent() const { return state_ == nullptr ? Round() : state_->sent; }
+  Round sent() const { return sent_; }
+  bool HasWaiting() const { return !waiting_.empty(); }
 
-  // When the newest round that a quorum answered was sent.
-  std::optional<Instant> lease_start() const {
-    return state_ == nullptr ? std::nullopt : state_->lease_start;
-  }
-  bool HasWaiting() const { return state_ != nullptr && !state_->waiting.empty(); }
-
-  // Only rounds that are sent from now on count for the lease.
+  // The time at which the newest round that grants a lease was sent.
+  std::optional<Instant> lease_start() const { return lease_start_; }
+  // Ends the lease. Only rounds that start after this call can grant a new one.
   void ForgetLease();
 
-  // Leadership ended: returns the reads that will not be served.
+  // Removes and returns the waiting reads, when the leader steps down.
   std::vector<Read> Abandon();
 
  private:
-  struct State {
-    RingQueue<std::pair<Round, Read>> waiting = {};           // Rounds never fall.
-    RingQueue<std::pair<Round, Instant>, 1> unanswered = {};  // Rounds sent, not yet confirmed.
-    Round sent = {};
-    Round confirmed = {};
-    Round carries_reads = {};  // The newest round with reads on it.
-    Round lease_after = {};    // Rounds up to here give no lease.
-    std::optional<Instant> lease_start = {};
-  };
-
-  State& Used();
-
-  std::unique_ptr<State> state_ = {};
-};
-
-// The follower's side: questions sent to the leader and not yet answered. They carry numbers that
-// are never used twice, so that a late answer to an old question cannot be taken for that to a new
-// one with the same id (a stale read).
-class ForwardedReads {
- public:
-  // `first` is random: numbers must not repeat in the next life of the process either.
-  explicit ForwardedReads(std::uint64_t first) : next_(first) {}
-
-  // The number to ask the leader with; the answer is given up `patience` ticks from now.
-  ReadId Add(ReadId id, int patience);
-  // The caller's id, once.
-  std::optional<ReadId> Take(ReadId number);
-  // One tick has gone by: returns the questions that are given up.
-  std::vector<ReadId> Tick();
-  std::vector<ReadId> Abandon();
-  bool empty() const { return questions_.empty(); }
-
- private:
-  struct Question {
-    ReadId number = {};
-    ReadId id = {};
-    int ticks_left = 0;
-  };
-
-  std::uint64_t next_;
-  SmallVector<Question, 0> questions_ = {};  // Numbers rise.
+  RingQueue<std::pair<Round, Read>> waiting_ = {};           // Ordered by round.
+  RingQueue<std::pair<Round, Instant>, 1> unanswered_ = {};  // The rounds in (confirmed_, sent_].
+  Round sent_ = {};
+  Round confirmed_ = {};
+  Round carries_reads_ = {};  // The newest round that carries reads.
+  Round lease_after_ = {};    // Rounds up to this one grant no lease.
+  std::optional<Instant> lease_start_ = {};
 };
 
 }  // namespace rutile::raft

@@ -62,24 +62,5 @@ TEST(ReadRounds, LeaseRunsFromTheSendingOfTheNewestAnsweredRound) {
   EXPECT_EQ(At(400), *rounds.lease_start());
 }
 
-TEST(ForwardedReads, NumbersAreNeverUsedTwiceAndAnswersCountOnce) {
-  ForwardedReads reads(100);
-  const ReadId first = reads.Add(ReadId(1), 3);
-  EXPECT_EQ(std::vector<ReadId>{ReadId(1)}, reads.Abandon());
-  const ReadId second = reads.Add(ReadId(1), 3);
-  EXPECT_NE(first, second);
-  EXPECT_FALSE(reads.Take(first).has_value()) << "a late answer to the first question";
-  EXPECT_EQ(ReadId(1), reads.Take(second));
-  EXPECT_FALSE(reads.Take(second).has_value());
-}
-
-TEST(ForwardedReads, GivesUpInTime) {
-  ForwardedReads reads(0);
-  reads.Add(ReadId(5), 2);
-  EXPECT_TRUE(reads.Tick().empty());
-  EXPECT_EQ(std::vector<ReadId>{ReadId(5)}, reads.Tick());
-  EXPECT_TRUE(reads.Tick().empty());
-}
-
 }  // namespace
 }  // namespace rutile::raft

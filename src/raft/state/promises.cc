@@ -40,12 +40,20 @@ void Promises::HoldAcknowledgement(const Message& message, const Mark& mark) {
   of_log_.emplace_back(message.to, mark);
 }
 
-void Promises::Release(PeerId from, const LogTail& tail, Messages& out) {
-  while (!of_state_.empty() && of_state_.front().write <= tail.durable_write()) {
-    out.push_back(std::move(of_state_.front().message));
-    of_state_.pop_front();
-    if (of_state_.empty()) of_state_.clear();  // Once a term: not worth the memory meanwhile.
+void Promises::ReleaseStateWaiters(WriteNumber durable, Messages& out) {
+  Held* held = of_state_.begin();
+  for (; held != of_state_.end() && held->write <= durable; ++held) {
+    out.push_back(std::move(held->message));
   }
+  if (held == of_state_.end()) {
+    of_state_ = {};  // The list is used about once a term, so its memory is not kept.
+  } else if (held != of_state_.begin()) {
+    of_state_.erase(of_state_.begin(), held);
+  }
+}
+
+void Promises::Release(PeerId from, const LogTail& tail, Messages& out) {
+  if (!of_state_.empty()) ReleaseStateWaiters(tail.durable_write(), out);
   const std::size_t first = out.size();
   while (!of_log_.empty() && of_log_.front().mark.write <= tail.durable_write()) {
     const Acknowledgement held = of_log_.front();
@@ -66,7 +74,7 @@ void Promises::Release(PeerId from, const LogTail& tail, Messages& out) {
 }
 
 void Promises::DropAll() {
-  of_state_.clear();
+  of_state_ = {};
   of_log_.clear();
 }
 

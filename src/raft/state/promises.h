@@ -2,6 +2,7 @@
 
 #include <cstddef>
 
+#include "base/small_vector.h"
 #include "raft/log_tail.h"
 #include "raft/ring_queue.h"
 #include "raft/types.h"
@@ -38,9 +39,10 @@ class Promises {
   };
 
   void HoldAcknowledgement(const Message& message, const Mark& mark);
+  void ReleaseStateWaiters(WriteNumber durable, Messages& out);
 
   // Apart, because those that wait for the hard state must not queue behind a slow log write.
-  RingQueue<Held> of_state_ = {};
+  SmallVector<Held, 0> of_state_ = {};
   RingQueue<Acknowledgement, 1> of_log_ = {};
 };
 

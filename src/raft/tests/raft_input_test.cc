@@ -9,7 +9,7 @@
 namespace rutile::raft {
 namespace {
 
-LogSlice Slice(LogId prev, std::vector<std::uint64_t> terms) {
+LogSlice SliceOfTerms(LogId prev, std::vector<std::uint64_t> terms) {
   LogSlice slice{.prev = prev};
   for (std::uint64_t term : terms) {
     slice.entries.push_back({.id = {Term(term), slice.last().index.Next()}});
@@ -22,7 +22,7 @@ class RaftInput : public ::testing::Test {
  protected:
   RaftInput() {
     LogTail::Recovered found{.committed = Index(2)};
-    found.resident = Slice({}, {1, 1});
+    found.resident = SliceOfTerms({}, {1, 1});
     Raft::Start start{.hard_state = {.term = Term(2)},
                       .tail = LogTail::Recover(std::move(found)),
                       .configuration = {.voters = {PeerId(1), PeerId(2), PeerId(3)}}};
@@ -46,7 +46,7 @@ class RaftInput : public ::testing::Test {
 
 TEST_F(RaftInput, WhatIsNotForThisPeerIsIgnored) {
   Message message = FromLeader(MessageType::kAppend);
-  message.slice = Slice({Term(1), Index(2)}, {2});
+  message.slice = SliceOfTerms({Term(1), Index(2)}, {2});
   Message other = message;
   other.to = PeerId(3);
   EXPECT_TRUE(raft_->Step(now_, other).empty());
@@ -60,14 +60,14 @@ TEST_F(RaftInput, WhatIsNotForThisPeerIsIgnored) {
 
 TEST_F(RaftInput, MalformedSlicesAreIgnored) {
   Message gap = FromLeader(MessageType::kAppend);
-  gap.slice = Slice({Term(1), Index(2)}, {2, 2});
+  gap.slice = SliceOfTerms({Term(1), Index(2)}, {2, 2});
   gap.slice.entries[1].id.index = Index(9);
   EXPECT_TRUE(raft_->Step(now_, gap).empty());
   Message falling = FromLeader(MessageType::kAppend);
-  falling.slice = Slice({Term(1), Index(2)}, {2, 1});
+  falling.slice = SliceOfTerms({Term(1), Index(2)}, {2, 1});
   EXPECT_TRUE(raft_->Step(now_, falling).empty());
   Message future = FromLeader(MessageType::kAppend);
-  future.slice = Slice({Term(1), Index(2)}, {5});
+  future.slice = SliceOfTerms({Term(1), Index(2)}, {5});
   EXPECT_TRUE(raft_->Step(now_, future).empty()) << "an entry of a term after its sender's";
   Message bare = FromLeader(MessageType::kSnapshot);
   EXPECT_TRUE(raft_->Step(now_, bare).empty());
@@ -84,7 +84,7 @@ TEST_F(RaftInput, AnswersToAFollowerAreIgnored) {
 TEST_F(RaftInput, OldTermsAreToldSoAndNothingElse) {
   Message old = FromLeader(MessageType::kAppend);
   old.term = Term(1);
-  old.slice = Slice({Term(1), Index(2)}, {1});
+  old.slice = SliceOfTerms({Term(1), Index(2)}, {1});
   const Effects effects = raft_->Step(now_, old);
   ASSERT_EQ(1u, effects.messages.size());
   EXPECT_TRUE(effects.messages[0].rejected);
@@ -107,7 +107,7 @@ void ExpectSilence(Raft& raft, Instant now) {
 
 TEST_F(RaftInput, PoisonedByALeaderThatReplacesWhatIsCommitted) {
   Message message = FromLeader(MessageType::kAppend);
-  message.slice = Slice({Term(1), Index(1)}, {2});
+  message.slice = SliceOfTerms({Term(1), Index(1)}, {2});
   const Effects effects = raft_->Step(now_, message);
   EXPECT_NE("", effects.poisoned);
   EXPECT_TRUE(effects.messages.empty());
@@ -140,7 +140,7 @@ TEST_F(RaftInput, PoisonedByASecondLeaderOfTheTerm) {
 
 TEST_F(RaftInput, PoisonedByAConfigurationThatCannotBeRead) {
   Message message = FromLeader(MessageType::kAppend);
-  message.slice = Slice({Term(1), Index(2)}, {2});
+  message.slice = SliceOfTerms({Term(1), Index(2)}, {2});
   message.slice.entries[0].type = EntryType::kConfig;
   message.slice.entries[0].payload = Bytes("not one");
   EXPECT_NE("", raft_->Step(now_, message).poisoned);
@@ -182,7 +182,7 @@ TEST_F(RaftInput, ConfigurationFollowsTheLog) {
   const Configuration before = raft_->configuration();
   const Configuration joint{.voters = {PeerId(1), PeerId(4)}, .outgoing = before.voters};
   Message message = FromLeader(MessageType::kAppend);
-  message.slice = Slice({Term(1), Index(2)}, {2, 2});
+  message.slice = SliceOfTerms({Term(1), Index(2)}, {2, 2});
   message.slice.entries[1].type = EntryType::kConfig;
   message.slice.entries[1].payload = EncodeConfiguration(joint);
   const Effects appended = raft_->Step(now_, message);
@@ -192,12 +192,12 @@ TEST_F(RaftInput, ConfigurationFollowsTheLog) {
   Message other = FromLeader(MessageType::kAppend);
   other.from = PeerId(3);
   other.term = Term(3);
-  other.slice = Slice({Term(2), Index(3)}, {3});
+  other.slice = SliceOfTerms({Term(2), Index(3)}, {3});
   raft_->Step(now_, other);
   EXPECT_EQ(before, raft_->configuration()) << "cut with its entry";
 
   Message again = other;
-  again.slice = Slice({Term(3), Index(4)}, {3, 3});
+  again.slice = SliceOfTerms({Term(3), Index(4)}, {3, 3});
   again.slice.entries[0].type = EntryType::kConfig;
   again.slice.entries[0].payload = EncodeConfiguration(joint);
   again.commit = Index(6);

@@ -16,7 +16,7 @@ namespace {
 using testing::SmallOptions;
 using testing::TestCluster;
 
-PeerStatus Peer(TestCluster& cluster, std::size_t leader, std::size_t peer) {
+PeerStatus FollowerStatus(TestCluster& cluster, std::size_t leader, std::size_t peer) {
   for (const PeerStatus& status : cluster.raft(leader).Peers()) {
     if (status.id == PeerId(peer)) return status;
   }
@@ -63,17 +63,17 @@ TEST(RaftLimits, AWindowSmallerThanWhatIsOnItsWayHoldsTheRestBack) {
   cluster.Elect(1);
   cluster.PauseWriter(2);
   ProposeSome(cluster, 8);
-  ASSERT_EQ(8u, Peer(cluster, 1, 2).inflight);
+  ASSERT_EQ(8u, FollowerStatus(cluster, 1, 2).inflight);
   Limit(cluster, 1, [](Limits& limits) { limits.max_inflight_messages = 2; });
   EXPECT_EQ(2u, cluster.raft(1).limits().max_inflight_messages);
   ProposeSome(cluster, 5);
-  EXPECT_EQ(8u, Peer(cluster, 1, 2).inflight);
+  EXPECT_EQ(8u, FollowerStatus(cluster, 1, 2).inflight);
   std::size_t most = 0;
   while (cluster.writes_in_flight(2) > 0) {
     cluster.CompleteWrite(2);
     cluster.Settle();
-    if (Peer(cluster, 1, 2).match >= Index(9)) {
-      most = std::max(most, Peer(cluster, 1, 2).inflight);
+    if (FollowerStatus(cluster, 1, 2).match >= Index(9)) {
+      most = std::max(most, FollowerStatus(cluster, 1, 2).inflight);
     }
   }
   EXPECT_LE(most, 2u);
@@ -89,11 +89,11 @@ TEST(RaftLimits, AWiderWindowIsUsedAtOnce) {
   cluster.Elect(1);
   cluster.PauseWriter(2);
   ProposeSome(cluster, 6);
-  EXPECT_EQ(1u, Peer(cluster, 1, 2).inflight);
+  EXPECT_EQ(1u, FollowerStatus(cluster, 1, 2).inflight);
   Limit(cluster, 1, [](Limits& limits) { limits.max_inflight_messages = 4; });
   EXPECT_EQ(3, AppendsTo(cluster, 2));
   cluster.Settle();
-  EXPECT_EQ(4u, Peer(cluster, 1, 2).inflight);
+  EXPECT_EQ(4u, FollowerStatus(cluster, 1, 2).inflight);
   // And by bytes: the two that are left go as one message.
   Limit(cluster, 1, [](Limits& limits) {
     limits.max_inflight_messages = 100;
@@ -102,7 +102,7 @@ TEST(RaftLimits, AWiderWindowIsUsedAtOnce) {
   EXPECT_EQ(1, AppendsTo(cluster, 2));
   Limit(cluster, 1, [](Limits& limits) { limits.max_inflight_bytes = 1; });
   ProposeSome(cluster, 2);
-  EXPECT_EQ(5u, Peer(cluster, 1, 2).inflight);
+  EXPECT_EQ(5u, FollowerStatus(cluster, 1, 2).inflight);
   EXPECT_EQ("", cluster.violation());
 }
 
@@ -147,10 +147,10 @@ void FollowerUnderPressure(const std::function<void(TestCluster&, bool)>& pause)
   const std::size_t held = tail.last().index.DistanceFrom(done) * (Entry::kOverheadBytes + 100);
   EXPECT_GT(held, kLimit / 3);
   EXPECT_LE(held, kLimit + 2 * options.max_append_bytes);
-  EXPECT_LT(Peer(cluster, 1, 2).room, kLimit / 2);
+  EXPECT_LT(FollowerStatus(cluster, 1, 2).room, kLimit / 2);
   pause(cluster, false);
   cluster.Settle();
-  EXPECT_EQ(kAnyRoom, Peer(cluster, 1, 2).room);
+  EXPECT_EQ(kAnyRoom, FollowerStatus(cluster, 1, 2).room);
   EXPECT_EQ(cluster.Log(1), cluster.Log(2));
   cluster.TickAll(2);
   EXPECT_EQ(cluster.machine(1).applied, cluster.machine(2).applied);
@@ -177,12 +177,12 @@ TEST(RaftLimits, WordOfRoomThatIsLostIsSaidAgainWithTheNextRound) {
     ProposeSome(cluster, 1);
     cluster.TickAll();
   }
-  ASSERT_LT(Peer(cluster, 1, 2).match, cluster.raft(1).tail().last().index);
+  ASSERT_LT(FollowerStatus(cluster, 1, 2).match, cluster.raft(1).tail().last().index);
   cluster.CutLink(2, 1);
   cluster.PauseApply(2, false);
   cluster.Settle();
   cluster.Heal();
-  ASSERT_LT(Peer(cluster, 1, 2).match, cluster.raft(1).tail().last().index);
+  ASSERT_LT(FollowerStatus(cluster, 1, 2).match, cluster.raft(1).tail().last().index);
   cluster.TickAll(6);
   EXPECT_EQ(cluster.Log(1), cluster.Log(2));
   EXPECT_EQ("", cluster.violation());

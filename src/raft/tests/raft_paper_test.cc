@@ -21,7 +21,7 @@ using testing::LoneServer;
 using testing::TestCluster;
 using Terms = std::vector<std::uint64_t>;
 
-LogId Id(std::uint64_t term, std::uint64_t index) { return {Term(term), Index(index)}; }
+LogId TermAndIndex(std::uint64_t term, std::uint64_t index) { return {Term(term), Index(index)}; }
 
 // Of the type, and in the order of receivers.
 std::vector<Message> Of(MessageType type, const std::vector<Message>& messages) {
@@ -97,8 +97,8 @@ TEST(RaftPaper, LeaderUpdateTermFromMessage) {
 
 TEST(RaftPaper, RejectStaleTermMessage) {
   LoneServer server({.log = {1}, .state = {.term = Term(2)}});
-  server.Step(server.Append(2, 1, Id(1, 1), {1}, 1));
-  server.Step(server.VoteRequest(3, 1, Id(1, 9)));
+  server.Step(server.Append(2, 1, TermAndIndex(1, 1), {1}, 1));
+  server.Step(server.VoteRequest(3, 1, TermAndIndex(1, 9)));
   EXPECT_EQ(Terms{1}, server.Log());
   EXPECT_EQ(Index(), server.raft().tail().committed());
   EXPECT_TRUE(server.raft().leader().IsZero());
@@ -296,14 +296,14 @@ TEST(RaftPaper, LeaderStartReplication) {
   LoneServer server({});
   server.Lead();
   server.Propose("some data");
-  EXPECT_EQ(Id(1, 2), server.raft().tail().last());
+  EXPECT_EQ(TermAndIndex(1, 2), server.raft().tail().last());
   EXPECT_EQ(Index(1), server.raft().tail().committed());
   const std::vector<Message> appends = server.TakeMessages();
   ASSERT_EQ(2u, appends.size());
   for (std::size_t i = 0; i < 2; ++i) {
     EXPECT_EQ(MessageType::kAppend, appends[i].type);
     EXPECT_EQ(PeerId(i + 2), appends[i].to);
-    EXPECT_EQ(Id(1, 1), appends[i].slice.prev) << "what precedes it";
+    EXPECT_EQ(TermAndIndex(1, 1), appends[i].slice.prev) << "what precedes it";
     EXPECT_EQ(std::vector<std::string>{"some data"}, Payloads(appends[i].slice.entries));
     EXPECT_EQ(Index(1), appends[i].commit);
   }
@@ -379,12 +379,12 @@ TEST(RaftPaper, FollowerCommitEntry) {
     server.Step(server.Append(2, 1, {}, entries, commit));
     EXPECT_EQ(Index(commit), server.raft().tail().committed());
     std::vector<std::string> expected;
-    for (std::uint64_t i = 1; i <= commit; ++i) expected.push_back(ToString(Id(1, i)));
+    for (std::uint64_t i = 1; i <= commit; ++i) expected.push_back(ToString(TermAndIndex(1, i)));
     EXPECT_EQ(expected, Payloads(server.TakeApplied())) << "in log order";
   }
   // What it has beyond what this message speaks of may be another leader's.
   LoneServer server({.log = {1, 1, 1}, .state = {.term = Term(2)}});
-  server.Step(server.Append(2, 2, Id(1, 1), {}, 3));
+  server.Step(server.Append(2, 2, TermAndIndex(1, 1), {}, 3));
   EXPECT_EQ(Index(1), server.raft().tail().committed());
   EXPECT_EQ(1u, server.TakeApplied().size());
 }
@@ -397,9 +397,11 @@ TEST(RaftPaper, FollowerCheckMsgApp) {
     LogId hint;
   };
   for (const auto& [prev, rejected, match, hint] :
-       {Case{Id(0, 0), false, Index(1), {}}, Case{Id(1, 1), false, Index(1), {}},
-        Case{Id(2, 2), false, Index(2), {}}, Case{Id(1, 2), true, Index(2), Id(1, 1)},
-        Case{Id(2, 3), true, Index(3), Id(2, 2)}}) {
+       {Case{TermAndIndex(0, 0), false, Index(1), {}},
+        Case{TermAndIndex(1, 1), false, Index(1), {}},
+        Case{TermAndIndex(2, 2), false, Index(2), {}},
+        Case{TermAndIndex(1, 2), true, Index(2), TermAndIndex(1, 1)},
+        Case{TermAndIndex(2, 3), true, Index(3), TermAndIndex(2, 2)}}) {
     LoneServer server({.log = {1, 2}, .state = {.term = Term(2), .commit = Index(1)}});
     server.Step(server.Append(2, 2, prev, {}));
     const std::vector<Message> replies = server.TakeMessages();
@@ -420,9 +422,10 @@ TEST(RaftPaper, FollowerAppendEntries) {
     Terms written;
   };
   for (const auto& [prev, entries, log, written] :
-       {Case{Id(2, 2), {3}, {1, 2, 3}, {3}}, Case{Id(1, 1), {3, 4}, {1, 3, 4}, {3, 4}},
-        Case{Id(0, 0), {1}, {1, 2}, {}}, Case{Id(0, 0), {3}, {3}, {3}},
-        Case{Id(0, 0), {1, 3}, {1, 3}, {3}}}) {
+       {Case{TermAndIndex(2, 2), {3}, {1, 2, 3}, {3}},
+        Case{TermAndIndex(1, 1), {3, 4}, {1, 3, 4}, {3, 4}},
+        Case{TermAndIndex(0, 0), {1}, {1, 2}, {}}, Case{TermAndIndex(0, 0), {3}, {3}, {3}},
+        Case{TermAndIndex(0, 0), {1, 3}, {1, 3}, {3}}}) {
     LoneServer server({.log = {1, 2}, .state = {.term = Term(4)}});
     server.Step(server.Append(2, 4, prev, entries));
     EXPECT_EQ(log, server.Log());
@@ -471,7 +474,7 @@ TEST(RaftPaper, VoteRequest) {
     for (std::size_t i = 0; i < requests.size(); ++i) {
       EXPECT_EQ(PeerId(i % 2 + 2), requests[i].to) << "to all others";
       EXPECT_EQ(Term(log.back() + 1), requests[i].term);
-      EXPECT_EQ(Id(log.back(), log.size()), requests[i].last_log);
+      EXPECT_EQ(TermAndIndex(log.back(), log.size()), requests[i].last_log);
     }
   }
 }
@@ -483,10 +486,11 @@ TEST(RaftPaper, Voter) {
     bool granted;
   };
   for (const auto& [log, candidate, granted] :
-       {Case{{1}, Id(1, 1), true}, Case{{1}, Id(1, 2), true}, Case{{1, 1}, Id(1, 1), false},
-        Case{{1}, Id(2, 1), true}, Case{{1}, Id(2, 2), true}, Case{{1, 1}, Id(2, 1), true},
-        Case{{2}, Id(1, 1), false}, Case{{2}, Id(1, 2), false}, Case{{2, 2}, Id(1, 1), false},
-        Case{{1, 1}, Id(1, 1), false}}) {
+       {Case{{1}, TermAndIndex(1, 1), true}, Case{{1}, TermAndIndex(1, 2), true},
+        Case{{1, 1}, TermAndIndex(1, 1), false}, Case{{1}, TermAndIndex(2, 1), true},
+        Case{{1}, TermAndIndex(2, 2), true}, Case{{1, 1}, TermAndIndex(2, 1), true},
+        Case{{2}, TermAndIndex(1, 1), false}, Case{{2}, TermAndIndex(1, 2), false},
+        Case{{2, 2}, TermAndIndex(1, 1), false}, Case{{1, 1}, TermAndIndex(1, 1), false}}) {
     LoneServer server({.log = log, .state = {.term = Term(2)}});
     server.Step(server.VoteRequest(2, 3, candidate));
     const std::vector<Message> replies = server.TakeMessages();

@@ -114,10 +114,10 @@ class Script {
     if (const auto it = d.args.find("transition"); it != d.args.end()) {
       change.transition = it->second == "explicit" ? Transition::kExplicit : Transition::kImplicit;
     }
-    using Kind = ChangeStep::Kind;
+    using StepKind = ChangeStep::Kind;
     for (const auto& [word, kind] :
-         {std::pair("voter", Kind::kAddVoter), std::pair("learner", Kind::kAddLearner),
-          std::pair("remove", Kind::kRemove)}) {
+         {std::pair("voter", StepKind::kAddVoter), std::pair("learner", StepKind::kAddLearner),
+          std::pair("remove", StepKind::kRemove)}) {
       const auto it = d.args.find(word);
       if (it == d.args.end()) continue;
       std::istringstream in(it->second);

@@ -18,7 +18,7 @@ using testing::SmallOptions;
 using testing::TestCluster;
 using Kind = ChangeStep::Kind;
 
-PeerIds Ids(std::initializer_list<std::uint64_t> numbers) {
+PeerIds PeerList(std::initializer_list<std::uint64_t> numbers) {
   PeerIds ids;
   for (std::uint64_t number : numbers) ids.emplace_back(number);
   return ids;
@@ -217,23 +217,27 @@ TEST(Witness, ComesAndGoesByChangesOfTheConfiguration) {
 // --- The laws.
 
 TEST(Witness, LawsOfConfigurations) {
-  EXPECT_TRUE((Configuration{.voters = Ids({1, 2, 3}), .witnesses = Ids({3})}).IsValid());
-  EXPECT_FALSE((Configuration{.voters = Ids({1, 2, 3}), .witnesses = Ids({2, 3})}).IsValid());
-  EXPECT_FALSE((Configuration{.voters = Ids({1}), .witnesses = Ids({1})}).IsValid());
-  EXPECT_TRUE((Configuration{.voters = Ids({1, 2}), .witnesses = Ids({2})}).IsValid());
-  EXPECT_FALSE((Configuration{.voters = Ids({1, 2, 3}), .witnesses = Ids({4})}).IsValid());
+  EXPECT_TRUE((Configuration{.voters = PeerList({1, 2, 3}), .witnesses = PeerList({3})}).IsValid());
   EXPECT_FALSE(
-      (Configuration{.voters = Ids({1, 2, 3}), .learners = Ids({4}), .witnesses = Ids({4})})
+      (Configuration{.voters = PeerList({1, 2, 3}), .witnesses = PeerList({2, 3})}).IsValid());
+  EXPECT_FALSE((Configuration{.voters = PeerList({1}), .witnesses = PeerList({1})}).IsValid());
+  EXPECT_TRUE((Configuration{.voters = PeerList({1, 2}), .witnesses = PeerList({2})}).IsValid());
+  EXPECT_FALSE(
+      (Configuration{.voters = PeerList({1, 2, 3}), .witnesses = PeerList({4})}).IsValid());
+  EXPECT_FALSE(
+      (Configuration{
+           .voters = PeerList({1, 2, 3}), .learners = PeerList({4}), .witnesses = PeerList({4})})
           .IsValid());
-  EXPECT_FALSE((Configuration{.voters = Ids({1, 2}),
-                              .outgoing = Ids({1, 2, 3}),
-                              .learners_next = Ids({3}),
-                              .witnesses = Ids({3})})
+  EXPECT_FALSE((Configuration{.voters = PeerList({1, 2}),
+                              .outgoing = PeerList({1, 2, 3}),
+                              .learners_next = PeerList({3}),
+                              .witnesses = PeerList({3})})
                    .IsValid());
 }
 
 TEST(Witness, EncodingIsRoundTripAndOfOneForm) {
-  const Configuration with{.voters = Ids({1, 2, 3}), .witnesses = Ids({3}), .auto_leave = false};
+  const Configuration with{
+      .voters = PeerList({1, 2, 3}), .witnesses = PeerList({3}), .auto_leave = false};
   const Bytes bytes = EncodeConfiguration(with, "context");
   std::string_view context;
   EXPECT_EQ(with, DecodeConfiguration(bytes.view(), &context));
@@ -242,7 +246,7 @@ TEST(Witness, EncodingIsRoundTripAndOfOneForm) {
     EXPECT_FALSE(DecodeConfiguration(bytes.view().substr(0, size)).has_value()) << size;
   }
   // The flag with an empty list, which has a shorter form.
-  const Bytes without = EncodeConfiguration({.voters = Ids({1})});
+  const Bytes without = EncodeConfiguration({.voters = PeerList({1})});
   std::string longer(without.view());
   longer[1] = 2;
   longer.insert(longer.size() - 8, 8, 0);
@@ -250,7 +254,8 @@ TEST(Witness, EncodingIsRoundTripAndOfOneForm) {
 }
 
 TEST(Witness, NobodyIsMadeOneOrUnmade) {
-  const Configuration from{.voters = Ids({1, 2, 3}), .learners = Ids({5}), .witnesses = Ids({3})};
+  const Configuration from{
+      .voters = PeerList({1, 2, 3}), .learners = PeerList({5}), .witnesses = PeerList({3})};
   const auto refused = [&from](std::vector<ChangeStep> steps) {
     const Result<Configuration> to = Apply(from, {.steps = std::move(steps)});
     return !to.ok() && to.status().code() == Code::kFailedPrecondition;
@@ -274,7 +279,7 @@ TEST(Witness, NobodyIsMadeOneOrUnmade) {
 }
 
 TEST(Witness, JointConfigurationsKeepThemWhileTheyVote) {
-  const Configuration from{.voters = Ids({1, 2, 3}), .witnesses = Ids({3})};
+  const Configuration from{.voters = PeerList({1, 2, 3}), .witnesses = PeerList({3})};
   const Configuration joint =
       EnterJoint(from, {{Kind::kRemove, PeerId(3)}, {Kind::kAddWitness, PeerId(4)}}, true).value();
   EXPECT_EQ("voters (1,2,4) outgoing (1,2,3) witnesses (3,4) auto leave", ToString(joint));
