@@ -33,8 +33,8 @@ rutile_library(sim_picture
     report/markup.cc
     report/page.cc
     report/timeline.cc
+    report/timeline_observer.cc
     report/timeline_svg.cc
-    report/timeline_watch.cc
   DEPS base raft
   LIBS nlohmann_json::nlohmann_json)
 

@@ -27,7 +27,7 @@
 #include "codec/keys.h"
 #include "engine/rocks/rocks_engine.h"
 #include "kv/gc/compaction_filter.h"
-#include "kv/region_marks.h"
+#include "kv/region_metadata.h"
 #include "mvcc/keys.h"
 #include "mvcc/records.h"
 

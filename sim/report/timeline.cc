@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "sim/report/timeline_watch.h"
+#include "sim/report/timeline_observer.h"
 
 namespace rutile::sim {
 

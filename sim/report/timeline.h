@@ -135,7 +135,7 @@ class TimelineRecorder {
   Timeline Take() const;
 
  private:
-  friend class GroupWatch;  // timeline_watch.h
+  friend class GroupWatch;  // timeline_observer.h
 
   // Group, sender, receiver, content: what tells messages apart.
   using MessageKey = std::tuple<RegionId, std::size_t, std::size_t, std::string>;

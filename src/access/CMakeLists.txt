@@ -1,10 +1,10 @@
 rutile_library(access
   SOURCES
-    needs.cc
     policy.cc
     policy_change.cc
+    requirements.cc
   DEPS base codec proto)
 
 rutile_test(access
-  SOURCES needs_test.cc policy_test.cc
+  SOURCES requirements_test.cc policy_test.cc
   DEPS access base proto)

@@ -6,10 +6,10 @@ rutile_library(client
     raw/raw_scan.cc
     raw_client.cc
     routing/key_codec.cc
-    routing/operation.cc
-    routing/placement_calls.cc
-    routing/region_calls.cc
-    routing/route.cc
+    routing/placement_client.cc
+    routing/region_admin_client.cc
+    routing/region_cache.cc
+    routing/region_request_sender.cc
     txn/held_locks.cc
     txn/lock_resolver.cc
     txn/own_txn_status.cc
@@ -38,8 +38,8 @@ rutile_test(client
     raw/raw_pages_test.cc
     raw_client_test.cc
     routing/key_codec_test.cc
-    routing/placement_calls_test.cc
-    routing/route_test.cc
+    routing/placement_client_test.cc
+    routing/region_cache_test.cc
     txn/held_locks_test.cc
     txn/txn_commit_test.cc
     txn_client_test.cc

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "client/routing/placement_calls.h"
+#include "client/routing/placement_client.h"
 #include "env/posix/event_loop.h"
 #include "env/posix/posix_clock.h"
 #include "env/posix/thread_executor.h"

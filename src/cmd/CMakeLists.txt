@@ -21,8 +21,8 @@ add_executable(rutile
   cluster/node_status.cc
   cluster/recover.cc
   cluster/region.cc
+  cluster/region_admin.cc
   cluster/region_key.cc
-  cluster/region_operator.cc
   cluster/replica_table.cc
   cluster/status.cc
   fail.cc
@@ -30,11 +30,11 @@ add_executable(rutile
   kv/copy_pairs.cc
   kv/key_commands.cc
   kv/line_editor.cc
-  kv/lock_waits.cc
+  kv/lock_wait_reporter.cc
   kv/pair_lines.cc
   kv/progress.cc
   kv/shell_history.cc
-  kv/times_to_live.cc
+  kv/ttl.cc
   kv/txn_shell.cc
   main.cc
   options.cc

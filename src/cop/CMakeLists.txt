@@ -17,10 +17,10 @@ rutile_library(cop
     context.cc
     exec/aggregate.cc
     exec/aggregation.cc
+    exec/dag_handler.cc
     exec/index_scan.cc
-    exec/operators.cc
     exec/scan.cc
-    exec/select.cc
+    exec/streaming_executors.cc
     exec/table_scan.cc
     exec/top_n.cc
     expr/expression.cc
@@ -49,7 +49,7 @@ rutile_test(cop
   SOURCES
     analyze/analyze_test.cc
     any_input_test.cc
-    exec/select_test.cc
+    exec/dag_handler_test.cc
     functions/functions_test.cc
     limits_test.cc
     types/date_time_test.cc

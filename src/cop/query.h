@@ -9,7 +9,7 @@
 
 #include "base/key_range.h"
 #include "base/status.h"
-#include "cop/job.h"
+#include "cop/request_handler.h"
 #include "engine/kv_engine.h"
 #include "env/env.h"
 #include "mvcc/ranges_reader.h"

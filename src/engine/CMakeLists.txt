@@ -15,7 +15,7 @@ rutile_library(engine
     memory/damaged_engine.cc
     memory/image.cc
     memory/memory_engine.cc
-    memory/memory_table.cc
+    memory/memory_sst.cc
     memory/sorted_map.cc
     range_guard.cc
     rocks/block_cache.cc
@@ -31,7 +31,7 @@ rutile_library(engine
     rocks/rocks_engine.cc
     rocks/rocks_listener.cc
     rocks/rocks_log.cc
-    rocks/rocks_old_ranges.cc
+    rocks/rocks_range_tombstones.cc
     rocks/rocks_read.cc
     rocks/rocks_settings.cc
     rocks/rocks_space.cc

@@ -4,7 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "base/mutex.h"
-#include "engine/record_filter.h"
+#include "engine/compaction_filter.h"
 #include "engine/testing/engines.h"
 #include "engine/testing/model.h"
 

@@ -26,7 +26,7 @@ rutile_library(kv
     lock/region_resolver.cc
     raw/raw_kv.cc
     raw/raw_value.cc
-    region_marks.cc
+    region_metadata.cc
     split_keys.cc
     timestamp/max_timestamp_sync.cc
     timestamp/max_ts_limit.cc
@@ -61,7 +61,7 @@ rutile_test(kv
     lock/pessimistic_counters_test.cc
     lock/pessimistic_locks_test.cc
     lock/shared_locks_test.cc
-    marks_cache_test.cc
+    metadata_cache_test.cc
     raw/raw_kv_test.cc
     request_cost_test.cc
     split_keys_test.cc

@@ -4,7 +4,7 @@
 #include <string_view>
 #include <vector>
 
-#include "kv/region_marks.h"
+#include "kv/region_metadata.h"
 #include "store/apply/state_machine.h"
 #include "store/region/region.h"
 

@@ -4,7 +4,7 @@ rutile_library(mvcc
     changed_keys.cc
     duplicates.cc
     gc.cc
-    gc_sieve.cc
+    gc_classifier.cc
     inspect.cc
     keys.cc
     lock_scan.cc

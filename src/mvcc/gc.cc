@@ -7,7 +7,7 @@
 #include <utility>
 #include <vector>
 
-#include "mvcc/gc_sieve.h"
+#include "mvcc/gc_classifier.h"
 #include "mvcc/keys.h"
 #include "mvcc/reader.h"
 #include "mvcc/records.h"

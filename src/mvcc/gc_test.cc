@@ -15,7 +15,7 @@
 
 #include "base/random.h"
 #include "engine/testing/engines.h"
-#include "mvcc/gc_sieve.h"
+#include "mvcc/gc_classifier.h"
 #include "mvcc/keys.h"
 #include "mvcc/reader.h"
 #include "mvcc/records.h"

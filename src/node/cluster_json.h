@@ -6,7 +6,7 @@
 #include "base/time.h"
 #include "node/health/health.h"
 #include "placement/placement.h"
-#include "schedule/balance/cluster_view_builder.h"
+#include "schedule/balance/cluster_info.h"
 
 namespace rutile::node {
 

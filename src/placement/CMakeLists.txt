@@ -8,7 +8,7 @@ rutile_library(placement
     cluster/region_report.cc
     cluster/replacement.cc
     cluster/route_table.cc
-    cluster/store_report.cc
+    cluster/store_heartbeat.cc
     cluster/store_tracker.cc
     cluster/version_raiser.cc
     command.cc
@@ -16,9 +16,9 @@ rutile_library(placement
     etcd/apply.cc
     etcd/budget.cc
     etcd/commands.cc
+    etcd/etcd_store.cc
     etcd/lease_clock.cc
     etcd/lessor.cc
-    etcd/values.cc
     etcd/watch_feed.cc
     etcd/watchers.cc
     group/leader_relay.cc
@@ -47,16 +47,16 @@ rutile_test(placement
     cluster/region_report_test.cc
     cluster/replacement_test.cc
     cluster/route_table_test.cc
-    cluster/store_report_test.cc
+    cluster/store_heartbeat_test.cc
     cluster/store_tracker_test.cc
     cluster/version_raiser_test.cc
     command_limits_test.cc
     etcd/apply_test.cc
     etcd/commands_test.cc
+    etcd/etcd_store_test.cc
     etcd/lease_clock_test.cc
     etcd/lessor_test.cc
     etcd/persistent_set_test.cc
-    etcd/values_test.cc
     etcd/watch_feed_test.cc
     etcd/watchers_test.cc
     group/leader_relay_test.cc

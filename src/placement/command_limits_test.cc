@@ -9,7 +9,7 @@
 
 #include "base/random.h"
 #include "placement/state_machine.h"
-#include "placement/testing/value_replica.h"
+#include "placement/testing/etcd_replica.h"
 
 namespace rutile::placement {
 namespace {

@@ -11,7 +11,7 @@
 #include "codec/integers.h"
 #include "placement/cluster/cluster_version.h"
 #include "placement/cluster/move.h"
-#include "placement/etcd/values.h"
+#include "placement/etcd/etcd_store.h"
 #include "placement/keyspace/keyspace.h"
 #include "placement/settings.h"
 

@@ -8,7 +8,7 @@
 #include <optional>
 #include <utility>
 
-#include "client/routing/placement_calls.h"
+#include "client/routing/placement_client.h"
 #include "client/txn_error.h"
 #include "recovery/range_map.h"
 #include "recovery/report.h"

@@ -5,7 +5,7 @@
 #include <set>
 #include <utility>
 
-#include "client/routing/placement_calls.h"
+#include "client/routing/placement_client.h"
 #include "recovery/service.h"
 
 namespace rutile::recovery {

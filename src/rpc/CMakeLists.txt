@@ -36,7 +36,7 @@ rutile_library(rpc_services
     services/etcd/etcd_lease.cc
     services/etcd/etcd_service.cc
     services/etcd/etcd_watch.cc
-    services/etcd/value_stream.cc
+    services/etcd/watch_sender.cc
     services/methods.cc
     services/pd/global_config_calls.cc
     services/pd/keyspace_calls.cc
@@ -47,8 +47,8 @@ rutile_library(rpc_services
     services/pd/resource_groups.cc
     services/pd/safe_point_calls.cc
     services/pd/tso_stream.cc
-    services/refused_calls.cc
-    services/served.cc
+    services/rejected_calls.cc
+    services/request_validation.cc
     services/slow_requests.cc
     services/tikv/batch_responses.cc
     services/tikv/batch_service.cc
@@ -105,7 +105,7 @@ rutile_library(rpc
     server/server_connection.cc
     server/waiting_server.cc
     status/backup_metrics.cc
-    status/gc_report.cc
+    status/gc_reporter.cc
     status/http_status.cc
     status/node_metrics.cc
     status/pages.cc
@@ -139,7 +139,7 @@ rutile_test(rpc
     services/txn/txn_service_test.cc
     services/txn/txn_store_calls_test.cc
     services/unsupported_calls_test.cc
-    status/gc_report_test.cc
+    status/gc_reporter_test.cc
     status/http_status_test.cc
   DEPS base env engine client node placement proto rpc)
 

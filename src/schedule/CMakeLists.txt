@@ -1,10 +1,10 @@
 rutile_library(schedule
   SOURCES
     balance/balancer.cc
-    balance/cluster_view_builder.cc
+    balance/cluster_info.cc
     balance/move_history.cc
+    balance/operator_step.cc
     balance/peer_disks.cc
-    balance/region_operator.cc
     balance/stuck_operations.cc
     load/hot_ranges.cc
     load/load_monitor.cc
@@ -23,7 +23,7 @@ rutile_test(schedule
   SOURCES
     balance/leader_tenure_test.cc
     balance/move_history_test.cc
-    balance/region_operator_test.cc
+    balance/operator_step_test.cc
     balance/stuck_operations_test.cc
     load/hot_ranges_test.cc
     load/load_monitor_test.cc

@@ -14,7 +14,7 @@
 #include "kv/txn/txn_scheduler.h"
 #include "placement/placement.h"
 #include "schedule/balance/balancer.h"
-#include "schedule/balance/cluster_view_builder.h"
+#include "schedule/balance/cluster_info.h"
 #include "schedule/balance/peer_disks.h"
 #include "schedule/load/load_monitor.h"
 #include "schedule/region/region_merger.h"

@@ -7,7 +7,7 @@
 #include "rpc/server/connection_limit.h"
 #include "rpc/services/slow_requests.h"
 #include "rpc/services/unsupported_calls.h"
-#include "rpc/status/gc_report.h"
+#include "rpc/status/gc_reporter.h"
 #include "rpc/status/node_metrics.h"
 #include "server/security/security.h"
 

@@ -96,11 +96,11 @@ rutile_test(store
     liveness/lease_guard_test.cc
     liveness/lease_tracker_test.cc
     liveness/store_heartbeat_test.cc
-    log/late_log_test.cc
     log/log_compactor_test.cc
     log/log_eviction_test.cc
     log/log_memory_test.cc
     log/log_pressure_test.cc
+    log/slow_log_test.cc
     read/local_reader_test.cc
     read/long_reads_test.cc
     read/read_queue_test.cc

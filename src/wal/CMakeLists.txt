@@ -2,14 +2,14 @@ find_library(LZ4 lz4 REQUIRED)
 
 rutile_library(wal
   SOURCES
-    collect.cc
     format/entry_block.cc
     format/format.cc
-    format/read_piece.cc
+    format/read_extent.cc
     format/segment_files.cc
     log_streams.cc
-    log_use.cc
+    log_usage.cc
     log_writer.cc
+    purge.cc
     read.cc
     recovery/finding.cc
     recovery/recovery.cc
@@ -24,20 +24,20 @@ rutile_library(wal
 
 rutile_test(wal
   SOURCES
-    collect_test.cc
     concurrency_test.cc
     format/entry_block_test.cc
     format/format_test.cc
-    lack_test.cc
     log_streams_test.cc
     log_writer_test.cc
+    purge_test.cc
     recovery/crash_test.cc
     recovery/damage_test.cc
     recovery/findings_test.cc
     recovery/lost_entries_test.cc
     recovery/recovery_table_test.cc
     region_copy_test.cc
-    testing/log_twin.cc
+    resource_shortage_test.cc
+    testing/log_model.cc
     testing/rig.cc
     wal_test.cc
   DEPS wal)

@@ -1,7 +1,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "wal/format/read_piece.h"
+#include "wal/format/read_extent.h"
 #include "wal/wal_impl.h"
 
 namespace rutile::wal {

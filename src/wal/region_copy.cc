@@ -12,7 +12,7 @@
 #include "codec/integers.h"
 #include "wal/format/entry_block.h"
 #include "wal/format/format.h"
-#include "wal/format/read_piece.h"
+#include "wal/format/read_extent.h"
 #include "wal/recovery/recovery.h"
 
 namespace rutile::wal {

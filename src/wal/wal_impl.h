@@ -93,7 +93,7 @@ class WalImpl final : public Wal {
   // Ends the log for good, whatever the error; of a sync of data, for one.
   Status Latch(const Status& cause);
 
-  // collect.cc
+  // purge.cc
   std::optional<std::uint64_t> SegmentToEmpty() const REQUIRES(mutex_);
   Status MoveRemains();
   std::vector<Move> PlanMoves();

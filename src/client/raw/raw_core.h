@@ -6,7 +6,7 @@
 #include "base/status.h"
 #include "client/raw_client.h"
 #include "client/routing/key_codec.h"
-#include "client/routing/operation.h"
+#include "client/routing/region_request_sender.h"
 
 namespace rutile::client {
 

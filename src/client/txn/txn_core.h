@@ -14,7 +14,7 @@
 #include "base/status.h"
 #include "base/time.h"
 #include "client/routing/key_codec.h"
-#include "client/routing/operation.h"
+#include "client/routing/region_request_sender.h"
 #include "client/txn_client.h"
 #include "client/txn_error.h"
 #include "env/env.h"

@@ -12,7 +12,7 @@
 #include <utility>
 
 #include "base/json.h"
-#include "client/routing/placement_calls.h"
+#include "client/routing/placement_client.h"
 #include "cmd/commands.h"
 #include "env/posix/posix_clock.h"
 #include "node/bootstrap/cluster_conflicts.h"

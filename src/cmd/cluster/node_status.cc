@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "base/json.h"
-#include "client/routing/placement_calls.h"
+#include "client/routing/placement_client.h"
 #include "proto/rutile/node.pb.h"
 
 namespace rutile::cmd {

@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "cmd/cluster/region_key.h"
-#include "cmd/cluster/region_operator.h"
+#include "cmd/cluster/region_admin.h"
 #include "cmd/commands.h"
 
 namespace rutile::cmd {

@@ -15,7 +15,7 @@
 #include "cmd/commands.h"
 #include "cmd/kv/pair_lines.h"
 #include "cmd/kv/progress.h"
-#include "cmd/kv/times_to_live.h"
+#include "cmd/kv/ttl.h"
 
 namespace rutile::cmd {
 namespace {

@@ -17,7 +17,7 @@
 #include "cmd/client_session.h"
 #include "cmd/commands.h"
 #include "cmd/kv/line_editor.h"
-#include "cmd/kv/lock_waits.h"
+#include "cmd/kv/lock_wait_reporter.h"
 #include "cmd/kv/pair_lines.h"
 #include "cmd/kv/shell_history.h"
 #include "cmd/text.h"

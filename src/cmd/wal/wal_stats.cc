@@ -7,7 +7,7 @@
 #include "base/json.h"
 #include "cmd/commands.h"
 #include "cmd/wal/wal_flags.h"
-#include "wal/log_use.h"
+#include "wal/log_usage.h"
 
 namespace rutile::cmd {
 namespace {

@@ -2,7 +2,7 @@
 
 #include <cstdint>
 
-#include "cop/job.h"
+#include "cop/request_handler.h"
 #include "proto/tipb.pb.h"
 
 namespace rutile::cop {

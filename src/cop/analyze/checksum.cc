@@ -1,7 +1,7 @@
 // ADMIN CHECKSUM TABLE: the CRC-64 of each pair, all joined by XOR.
 #include "codec/crc64.h"
 #include "cop/codec/request_parser.h"
-#include "cop/job.h"
+#include "cop/request_handler.h"
 #include "proto/tipb.pb.h"
 
 namespace rutile::cop {

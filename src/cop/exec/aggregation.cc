@@ -5,7 +5,7 @@
 #include <unordered_map>
 
 #include "cop/exec/aggregate.h"
-#include "cop/exec/operator.h"
+#include "cop/exec/batch_executor.h"
 
 namespace rutile::cop {
 namespace {

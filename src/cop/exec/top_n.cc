@@ -2,7 +2,7 @@
 #include <numeric>
 #include <optional>
 
-#include "cop/exec/operator.h"
+#include "cop/exec/batch_executor.h"
 
 namespace rutile::cop {
 namespace {

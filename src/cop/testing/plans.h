@@ -9,7 +9,7 @@
 #include "codec/integers.h"
 #include "cop/codec/datum.h"
 #include "cop/codec/decimal_formats.h"
-#include "cop/job.h"
+#include "cop/request_handler.h"
 #include "proto/tipb.pb.h"
 
 // Plans and rows as TiDB makes them, for tests.

@@ -8,8 +8,8 @@
 #include "base/diagnostics/buggify.h"
 #include "base/mutex.h"
 #include "engine/memory/image.h"
-#include "engine/memory/memory_table.h"
-#include "engine/record_filter.h"
+#include "engine/memory/memory_sst.h"
+#include "engine/compaction_filter.h"
 
 namespace rutile::engine {
 namespace {

@@ -20,7 +20,7 @@ bool IsPutWithin(const Change& change, const Change& range) {
          change.key >= range.key && (range.value.empty() || change.key < range.value);
 }
 
-// Key by key: see rocks_old_ranges.h. `earlier` are the changes of the same batch before `range`.
+// Key by key: see rocks_range_tombstones.h. `earlier` are the changes of the same batch before `range`.
 Status ConvertRange(const RocksFamily& family, std::span<const Change> earlier, const Change& range,
                     rocksdb::WriteBatch* converted) {
   if (!range.value.empty() && range.value <= range.key) return {};

@@ -6,7 +6,7 @@
 
 #include "base/mutex.h"
 #include "engine/kv_engine.h"
-#include "engine/record_filter.h"
+#include "engine/compaction_filter.h"
 
 namespace rocksdb {
 class CompactionFilterFactory;

@@ -19,7 +19,7 @@
 #include "engine/rocks/rocks_boundaries.h"
 #include "engine/rocks/rocks_compaction_filter.h"
 #include "engine/rocks/rocks_listener.h"
-#include "engine/rocks/rocks_old_ranges.h"
+#include "engine/rocks/rocks_range_tombstones.h"
 #include "engine/rocks/rocks_read.h"
 #include "engine/rocks/rocks_settings.h"
 #include "engine/rocks/rocks_space.h"

@@ -7,7 +7,7 @@
 
 #include "base/check.h"
 #include "engine/rocks/damage/rocks_damage.h"
-#include "engine/rocks/rocks_old_ranges.h"
+#include "engine/rocks/rocks_range_tombstones.h"
 #include "engine/rocks/rocks_status.h"
 
 namespace rutile::engine {

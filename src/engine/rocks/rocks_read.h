@@ -33,7 +33,7 @@ struct RocksFamily {
   rocksdb::ColumnFamilyHandle* handle = nullptr;
   const std::string& directory;  // For messages.
   RocksSuspects& suspects;
-  // Whether files may have range deletions: see rocks_old_ranges.h.
+  // Whether files may have range deletions: see rocks_range_tombstones.h.
   bool may_have_ranges = true;
 };
 

@@ -6,7 +6,7 @@
 #include "base/status.h"
 #include "engine/kv_engine.h"
 #include "kv/bulk/export_page.h"
-#include "store/read/read_turn.h"
+#include "store/read/time_slice.h"
 #include "store/region/region.h"
 
 namespace rutile::kv {

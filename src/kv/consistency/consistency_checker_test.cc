@@ -15,7 +15,7 @@
 #include "engine/testing/engines.h"
 #include "kv/gc/compaction_filter.h"
 #include "kv/raw/raw_value.h"
-#include "kv/region_marks.h"
+#include "kv/region_metadata.h"
 #include "mvcc/keys.h"
 #include "mvcc/records.h"
 #include "store/testing/simulated_stores.h"

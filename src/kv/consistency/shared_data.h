@@ -10,7 +10,7 @@
 #include "base/ids.h"
 #include "base/status.h"
 #include "engine/kv_engine.h"
-#include "mvcc/gc_sieve.h"
+#include "mvcc/gc_classifier.h"
 #include "mvcc/types.h"
 #include "store/apply/apply_queue.h"
 

@@ -8,7 +8,7 @@
 
 #include "base/diagnostics/probe.h"
 #include "kv/gc/safe_point.h"
-#include "mvcc/gc_sieve.h"
+#include "mvcc/gc_classifier.h"
 #include "mvcc/keys.h"
 #include "mvcc/records.h"
 

@@ -10,7 +10,7 @@
 #include "base/ids.h"
 #include "base/mutex.h"
 #include "engine/kv_engine.h"
-#include "engine/record_filter.h"
+#include "engine/compaction_filter.h"
 #include "mvcc/types.h"
 #include "store/data_watcher.h"
 #include "store/region/region.h"

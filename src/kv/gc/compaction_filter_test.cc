@@ -17,7 +17,7 @@
 #include "codec/keys.h"
 #include "engine/testing/engines.h"
 #include "kv/gc/region_gc.h"
-#include "kv/region_marks.h"
+#include "kv/region_metadata.h"
 #include "kv/testing/txn_stores.h"
 #include "mvcc/keys.h"
 #include "mvcc/reader.h"

@@ -1,7 +1,7 @@
 #pragma once
 
 #include "base/status.h"
-#include "kv/region_marks.h"
+#include "kv/region_metadata.h"
 #include "mvcc/types.h"
 #include "store/store.h"
 

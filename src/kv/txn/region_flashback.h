@@ -12,7 +12,7 @@
 #include "base/task.h"
 #include "env/env.h"
 #include "kv/lock/pessimistic_locks.h"
-#include "kv/region_marks.h"
+#include "kv/region_metadata.h"
 #include "kv/txn/txn_scheduler.h"
 #include "mvcc/types.h"
 #include "store/region/region_error.h"

@@ -9,7 +9,7 @@
 #include "base/diagnostics/probe.h"
 #include "codec/memcomparable.h"
 #include "kv/gc/safe_point.h"
-#include "kv/region_marks.h"
+#include "kv/region_metadata.h"
 #include "kv/txn/range_removal.h"
 #include "kv/txn/txn_scan.h"
 #include "kv/txn/txn_scheduler.h"

@@ -15,7 +15,7 @@
 #include "placement/cluster/region_directory.h"
 #include "placement/cluster/region_heartbeats.h"
 #include "placement/cluster/region_report.h"
-#include "placement/cluster/store_report.h"
+#include "placement/cluster/store_heartbeat.h"
 #include "placement/cluster/store_tracker.h"
 #include "placement/group/proposer.h"
 #include "placement/group/raft_group.h"

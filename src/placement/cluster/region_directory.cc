@@ -3,7 +3,7 @@
 #include <iterator>
 #include <utility>
 
-#include "placement/cluster/store_report.h"
+#include "placement/cluster/store_heartbeat.h"
 
 namespace rutile::placement {
 namespace {

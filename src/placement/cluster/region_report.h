@@ -16,7 +16,7 @@
 #include "store/read/read_delegate.h"
 
 // The messages in which a store describes its regions to other nodes. They share a channel with the
-// store heartbeat (store_report.h) and are told apart by their first byte.
+// store heartbeat (store_heartbeat.h) and are told apart by their first byte.
 // docs/formats/peer-message.md gives the encoding.
 namespace rutile::placement {
 

@@ -14,7 +14,7 @@
 #include "env/env.h"
 #include "placement/cluster/cluster_version.h"
 #include "placement/cluster/membership.h"
-#include "placement/cluster/store_report.h"
+#include "placement/cluster/store_heartbeat.h"
 #include "placement/group/raft_group.h"
 #include "placement/state.h"
 #include "placement/tso/clock_sync.h"

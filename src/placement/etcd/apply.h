@@ -5,7 +5,7 @@
 #include "engine/kv_engine.h"
 #include "placement/etcd/budget.h"
 #include "placement/etcd/commands.h"
-#include "placement/etcd/values.h"
+#include "placement/etcd/etcd_store.h"
 
 namespace rutile::placement {
 

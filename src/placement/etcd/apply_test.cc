@@ -7,7 +7,7 @@
 #include <utility>
 #include <vector>
 
-#include "placement/testing/value_replica.h"
+#include "placement/testing/etcd_replica.h"
 
 namespace rutile::placement {
 namespace {

@@ -3,7 +3,7 @@
 #include <cstddef>
 
 #include "base/status.h"
-#include "placement/etcd/values.h"
+#include "placement/etcd/etcd_store.h"
 
 namespace rutile::placement {
 

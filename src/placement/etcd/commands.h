@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "base/status.h"
-#include "placement/etcd/values.h"
+#include "placement/etcd/etcd_store.h"
 
 namespace rutile::placement {
 

@@ -9,7 +9,7 @@
 #include "base/ids.h"
 #include "base/time.h"
 #include "placement/etcd/commands.h"
-#include "placement/etcd/values.h"
+#include "placement/etcd/etcd_store.h"
 
 namespace rutile::placement {
 

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "placement/testing/value_replica.h"
+#include "placement/testing/etcd_replica.h"
 
 namespace rutile::placement {
 namespace {

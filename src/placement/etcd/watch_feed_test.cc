@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "placement/testing/value_replica.h"
+#include "placement/testing/etcd_replica.h"
 
 namespace rutile::placement {
 namespace {

@@ -6,7 +6,7 @@
 #include "base/ids.h"
 #include "base/mutex.h"
 #include "base/time.h"
-#include "placement/cluster/store_report.h"
+#include "placement/cluster/store_heartbeat.h"
 #include "placement/tso/cluster_clock.h"
 #include "placement/tso/wall_clocks.h"
 

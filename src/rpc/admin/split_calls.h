@@ -2,7 +2,7 @@
 
 #include <memory>
 
-#include "client/routing/region_calls.h"
+#include "client/routing/region_admin_client.h"
 #include "placement/placement.h"
 #include "rpc/services/methods.h"
 

@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "placement/placement.h"
-#include "schedule/balance/cluster_view_builder.h"
+#include "schedule/balance/cluster_info.h"
 #include "schedule/plan/scheduling_rules.h"
 
 namespace rutile::rpc {

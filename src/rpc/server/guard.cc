@@ -5,7 +5,7 @@
 
 #include <utility>
 
-#include "access/needs.h"
+#include "access/requirements.h"
 #include "crypto/digest.h"
 #include "proto/tikvpb.pb.h"
 

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "access/policy.h"
-#include "base/diagnostics/line_limit.h"
+#include "base/diagnostics/log_rate_limiter.h"
 #include "base/diagnostics/log.h"
 #include "base/diagnostics/metrics.h"
 #include "base/mutex.h"

@@ -4,7 +4,7 @@
 #include <string>
 #include <string_view>
 
-#include "base/diagnostics/line_limit.h"
+#include "base/diagnostics/log_rate_limiter.h"
 #include "base/diagnostics/log.h"
 #include "base/diagnostics/metrics.h"
 #include "base/diagnostics/request_trace.h"

@@ -2,7 +2,7 @@
 
 #include <string>
 
-#include "placement/etcd/values.h"
+#include "placement/etcd/etcd_store.h"
 
 namespace rutile::rpc {
 

@@ -3,7 +3,7 @@
 #include <cstddef>
 #include <utility>
 
-#include "schedule/balance/cluster_view_builder.h"
+#include "schedule/balance/cluster_info.h"
 
 namespace rutile::schedule {
 

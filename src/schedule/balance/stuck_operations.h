@@ -7,7 +7,7 @@
 
 #include "base/diagnostics/problem.h"
 #include "base/time.h"
-#include "schedule/balance/cluster_view_builder.h"
+#include "schedule/balance/cluster_info.h"
 #include "schedule/plan/cluster_view.h"
 #include "schedule/plan/planner.h"
 

@@ -11,7 +11,7 @@
 
 #include "base/key_range.h"
 #include "placement/cluster/route_table.h"
-#include "placement/etcd/values.h"
+#include "placement/etcd/etcd_store.h"
 
 namespace rutile::schedule {
 

@@ -10,7 +10,7 @@
 
 #include "base/mutex.h"
 #include "client/await.h"
-#include "client/routing/placement_calls.h"
+#include "client/routing/placement_client.h"
 #include "node/bootstrap/known_nodes.h"
 #include "server/bootstrap/loopback_check.h"
 #include "server/bootstrap/own_address.h"

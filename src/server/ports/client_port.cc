@@ -3,7 +3,7 @@
 #include <string_view>
 #include <vector>
 
-#include "client/routing/region_calls.h"
+#include "client/routing/region_admin_client.h"
 #include "recovery/service.h"
 #include "rpc/admin/access_calls.h"
 #include "rpc/admin/backup_calls.h"
@@ -13,7 +13,7 @@
 #include "rpc/server/h2_server.h"
 #include "rpc/server/health.h"
 #include "rpc/services/pd/resource_groups.h"
-#include "rpc/services/refused_calls.h"
+#include "rpc/services/rejected_calls.h"
 
 namespace rutile::server {
 namespace {

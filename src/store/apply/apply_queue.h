@@ -20,7 +20,7 @@
 #include "store/apply/applied_position.h"
 #include "store/apply/apply_backlog.h"
 #include "store/apply/apply_group.h"
-#include "store/apply/marks_cache.h"
+#include "store/apply/region_metadata_cache.h"
 #include "store/apply/state_machine.h"
 #include "store/data_watcher.h"
 #include "store/log/log_metrics.h"

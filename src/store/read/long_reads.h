@@ -11,7 +11,7 @@
 #include "base/time.h"
 #include "engine/kv_engine.h"
 #include "env/env.h"
-#include "store/read/read_turn.h"
+#include "store/read/time_slice.h"
 #include "store/read/read_view.h"
 #include "store/region/region.h"
 #include "store/region/region_error.h"

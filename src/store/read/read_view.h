@@ -5,8 +5,8 @@
 
 #include "base/task.h"
 #include "engine/kv_engine.h"
-#include "store/apply/marks_cache.h"
-#include "store/read/read_turn.h"
+#include "store/apply/region_metadata_cache.h"
+#include "store/read/time_slice.h"
 #include "store/region/region.h"
 #include "store/region/region_error.h"
 

@@ -3,7 +3,7 @@
 #include "codec/crc32c.h"
 #include "codec/integers.h"
 #include "wal/format/format.h"
-#include "wal/log_use.h"
+#include "wal/log_usage.h"
 #include "wal/recovery/recovery.h"
 #include "wal/testing/rig.h"
 #include "wal/wal.h"

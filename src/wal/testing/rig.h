@@ -9,7 +9,7 @@
 
 #include "env/sim/sim_files.h"
 #include "env/sim/world.h"
-#include "wal/testing/log_twin.h"
+#include "wal/testing/log_model.h"
 #include "wal/wal.h"
 
 namespace rutile::wal::testing {

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "codec/integers.h"
-#include "placement/cluster/store_report.h"
+#include "placement/cluster/store_heartbeat.h"
 #include "proto/etcd.pb.h"
 #include "rpc/services/etcd/etcd_convert.h"
 #include "rpc/testing/placement_testing.h"

@@ -11,7 +11,7 @@
 #include "placement/etcd/watch_feed.h"
 #include "proto/etcd.pb.h"
 #include "rpc/services/etcd/etcd_convert.h"
-#include "rpc/services/etcd/value_stream.h"
+#include "rpc/services/etcd/watch_sender.h"
 
 namespace rutile::rpc {
 namespace {

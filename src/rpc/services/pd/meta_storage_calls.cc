@@ -9,7 +9,7 @@
 #include "placement/etcd/watch_feed.h"
 #include "proto/meta_storagepb.pb.h"
 #include "rpc/services/etcd/etcd_convert.h"
-#include "rpc/services/etcd/value_stream.h"
+#include "rpc/services/etcd/watch_sender.h"
 #include "rpc/services/pd/placement_call.h"
 
 namespace rutile::rpc {

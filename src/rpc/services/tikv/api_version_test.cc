@@ -12,7 +12,7 @@
 #include <utility>
 #include <vector>
 
-#include "rpc/services/served.h"
+#include "rpc/services/request_validation.h"
 #include "rpc/services/tikv/raw_service.h"
 #include "rpc/services/txn/txn_service.h"
 #include "rpc/testing/node_testing.h"

@@ -7,7 +7,7 @@
 #include "env/env.h"
 #include "kv/txn/txn_kv.h"
 #include "proto/coprocessor.pb.h"
-#include "rpc/services/served.h"
+#include "rpc/services/request_validation.h"
 
 namespace rutile::rpc {
 

@@ -4,7 +4,7 @@
 
 #include "base/quota.h"
 #include "kv/bulk/duplicate_scan.h"
-#include "rpc/services/served.h"
+#include "rpc/services/request_validation.h"
 #include "store/store.h"
 #include "transport/stream.h"
 

@@ -5,7 +5,7 @@
 
 #include "kv/bulk/imports.h"
 #include "rpc/services/methods.h"
-#include "rpc/services/served.h"
+#include "rpc/services/request_validation.h"
 #include "rpc/services/tikv/duplicate_stream.h"
 
 namespace rutile::rpc {

@@ -13,7 +13,7 @@
 #include "proto/coprocessor.pb.h"
 #include "proto/kvrpcpb.pb.h"
 #include "rpc/services/methods.h"
-#include "rpc/services/served.h"
+#include "rpc/services/request_validation.h"
 #include "store/admin/split.h"
 #include "store/store.h"
 

@@ -6,7 +6,7 @@
 #include "kv/txn/txn_kv.h"
 #include "proto/kvrpcpb.pb.h"
 #include "rpc/services/methods.h"
-#include "rpc/services/served.h"
+#include "rpc/services/request_validation.h"
 
 namespace rutile::rpc {
 

@@ -1,0 +1,157 @@
+#include "access/requirements.h"
+
+#include <gmock/gmock.h>
+#include <google/protobuf/descriptor.h>
+#include <google/protobuf/text_format.h>
+#include <gtest/gtest.h>
+
+#include <set>
+#include <vector>
+
+#include "proto/etcd.pb.h"
+#include "proto/kvrpcpb.pb.h"
+#include "proto/rutile/node.pb.h"
+#include "proto/tikvpb.pb.h"
+
+namespace rutile::access {
+namespace {
+
+using google::protobuf::FieldDescriptor;
+using google::protobuf::Message;
+
+// Reads what begins with "a", and writes what begins with "ab".
+User Clerk() {
+  return {.grants = {{Right::kRead, KeyRange::WithPrefix("a")},
+                     {Right::kWrite, KeyRange::WithPrefix("ab")}}};
+}
+
+template <class Request>
+std::string Verdict(const std::string& call, const std::string& text) {
+  Request request;
+  EXPECT_TRUE(google::protobuf::TextFormat::ParseFromString(text, &request));
+  const std::string method = call.starts_with('/') ? call : "/tikvpb.Tikv/" + call;
+  return Lack(Clerk(), NeedOf(method, &request), &request).value_or("allowed");
+}
+
+TEST(Needs, AWriteNeedsTheRightToEachOfItsKeys) {
+  using Request = kvrpcpb::PrewriteRequest;
+  const std::string own = R"(primary_lock: "ab1" mutations {key: "ab1"} )";
+  EXPECT_EQ("allowed", Verdict<Request>("KvPrewrite", own));
+  EXPECT_EQ(R"(the right 'write' to key "ac\001")",
+            Verdict<Request>("Prewrite", own + R"(mutations {key: "ac\1"})"));
+  EXPECT_EQ(R"(the right 'write' to key "")", Verdict<kvrpcpb::RawPutRequest>("RawPut", ""));
+  EXPECT_EQ("allowed", Verdict<kvrpcpb::CommitRequest>("KvCommit", R"(keys: "ab")"));
+}
+
+TEST(Needs, AScanStaysWithinAGrantAtBothEnds) {
+  const auto scan = [](const std::string& text) {
+    return Verdict<kvrpcpb::RawScanRequest>("RawScan", text);
+  };
+  EXPECT_EQ("allowed", scan(R"(start_key: "a" end_key: "b")"));
+  EXPECT_EQ("allowed", scan(R"(start_key: "b" end_key: "a" reverse: true)"));
+  EXPECT_EQ(R"(the right 'read' to the keys from "a" on)", scan(R"(start_key: "a")"));
+  EXPECT_NE("allowed", scan(R"(start_key: "az" end_key: "0" reverse: true)"));
+  EXPECT_NE("allowed", scan(R"(end_key: "a" reverse: true)"));
+  EXPECT_NE("allowed",
+            Verdict<kvrpcpb::RawBatchScanRequest>(
+                "RawBatchScan", R"(ranges {start_key: "az" end_key: "0"} reverse: true)"));
+}
+
+TEST(Needs, ARequestWithoutKeysNeedsSomeGrant) {
+  const User nobody, reader{.grants = {{Right::kRead, KeyRange::WithPrefix("a")}}};
+  const auto verdict = [](const User& user, const std::string& call, const Message& request) {
+    return Lack(user, NeedOf("/tikvpb.Tikv/" + call, &request), &request).value_or("allowed");
+  };
+  const std::string no_read = "the right 'read' to any key";
+  const std::string no_write = "the right 'write' to any key";
+  EXPECT_EQ(no_read, verdict(nobody, "KvBatchGet", kvrpcpb::BatchGetRequest()));
+  EXPECT_EQ(no_read, verdict(nobody, "CheckTxnStatus", kvrpcpb::CheckTxnStatusRequest()));
+  EXPECT_EQ(no_read, verdict(nobody, "KvResolveLock", kvrpcpb::ResolveLockRequest()));
+  EXPECT_EQ("allowed", verdict(reader, "KvResolveLock", kvrpcpb::ResolveLockRequest()));
+  EXPECT_EQ(no_read, verdict(nobody, "GetStoreSafeTS", kvrpcpb::StoreSafeTSRequest()));
+  EXPECT_EQ("allowed", verdict(reader, "GetStoreSafeTS", kvrpcpb::StoreSafeTSRequest()));
+  EXPECT_EQ(no_write, verdict(reader, "KvCommit", kvrpcpb::CommitRequest()));
+  const kvrpcpb::BroadcastTxnStatusRequest broadcast;
+  EXPECT_EQ(no_write, verdict(reader, "BroadcastTxnStatus", broadcast));
+  EXPECT_EQ("allowed", verdict(Clerk(), "BroadcastTxnStatus", broadcast));
+  EXPECT_EQ("the right 'admin' to any key",
+            verdict(Clerk(), "SplitRegion", kvrpcpb::SplitRegionRequest()));
+}
+
+TEST(Needs, WhatIsNotListedIsForAdministrators) {
+  EXPECT_EQ("the right 'admin' to all keys", Verdict<kvrpcpb::GetRequest>("Novel", R"(key: "ab")"));
+  EXPECT_TRUE(NeedOf("/rutile.Node/SetNode", nullptr).is_administration);
+}
+
+TEST(Needs, AMemberQueryIsForNodesAndIsNotAudited) {
+  JoinRequest request;
+  EXPECT_TRUE(NeedOf("/rutile.Node/Join", &request).is_administration);
+  request.set_is_query(true);
+  const Need need = NeedOf("/rutile.Node/Join", &request);
+  EXPECT_EQ(Need::Kind::kNode, need.kind);
+  EXPECT_FALSE(need.is_administration);
+}
+
+TEST(Needs, DuplicateDetectionNeedsTheRightToReadAllKeys) {
+  const Need need = NeedOf("/import_sstpb.ImportSST/DuplicateDetect", nullptr);
+  EXPECT_EQ("the right 'read' to all keys", Lack(Clerk(), need, nullptr));
+  EXPECT_EQ(std::nullopt, Lack(User{.grants = {{Right::kRead, KeyRange()}}}, need, nullptr));
+}
+
+TEST(Needs, OfEtcdEveryUserReadsTheSafePointAlone) {
+  const std::string key = R"(key: "/tidb/store/gcworker/saved_safe_point")";
+  const auto range = [](const std::string& text) {
+    return Verdict<etcdserverpb::RangeRequest>("/etcdserverpb.KV/Range", text);
+  };
+  EXPECT_EQ("allowed", range(key));
+  EXPECT_NE("allowed", range(key + R"( range_end: "z")"));
+}
+
+// Gives each field of bytes in turn a key of somebody else, and all others one of the clerk's.
+void Fill(Message* message, const FieldDescriptor* foreign,
+          std::vector<const FieldDescriptor*>* all) {
+  const google::protobuf::Reflection& values = *message->GetReflection();
+  for (int i = 0; i < message->GetDescriptor()->field_count(); ++i) {
+    const FieldDescriptor* field = message->GetDescriptor()->field(i);
+    if (field->name() == "context" || field->name() == "error") continue;
+    if (field->type() == FieldDescriptor::TYPE_MESSAGE) {
+      Fill(field->is_repeated() ? values.AddMessage(message, field)
+                                : values.MutableMessage(message, field),
+           foreign, all);
+    } else if (field->type() == FieldDescriptor::TYPE_BYTES) {
+      all->push_back(field);
+      const std::string other = field->name() == "start_key" ? "0" : "z";
+      const std::string key = field == foreign ? other : "ab";
+      field->is_repeated() ? values.AddString(message, field, key)
+                           : values.SetString(message, field, key);
+    }
+  }
+}
+
+TEST(Needs, NoFieldOfBytesEscapesTheCheck) {
+  const std::set<std::string> not_keys = {"value", "previous_value", "data"};
+  const User user{.grants = {{Right::kAdmin, KeyRange::WithPrefix("ab")}}};
+  const auto& service = *tikvpb::BatchCommandsRequest::descriptor()->file()->service(0);
+  int checked = 0;
+  for (int i = 0; i < service.method_count(); ++i) {
+    const Need need = NeedOf("/tikvpb.Tikv/" + service.method(i)->name(), nullptr);
+    if (need.kind != Need::Kind::kKeys) continue;
+    const Message& prototype = *google::protobuf::MessageFactory::generated_factory()->GetPrototype(
+        service.method(i)->input_type());
+    std::vector<const FieldDescriptor*> fields, unused;
+    std::unique_ptr<Message> request(prototype.New());
+    Fill(request.get(), nullptr, &fields);
+    EXPECT_EQ(std::nullopt, Lack(user, need, request.get())) << prototype.GetTypeName();
+    for (const FieldDescriptor* field : fields) {
+      if (not_keys.contains(field->name())) continue;
+      request->Clear();
+      Fill(request.get(), field, &unused);
+      EXPECT_NE(std::nullopt, Lack(user, need, request.get())) << field->full_name();
+      ++checked;
+    }
+  }
+  EXPECT_GT(checked, 40);
+}
+
+}  // namespace
+}  // namespace rutile::access

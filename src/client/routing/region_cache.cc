@@ -1,0 +1,116 @@
+#include "client/routing/region_cache.h"
+
+#include <iterator>
+#include <utility>
+
+namespace rutile::client {
+namespace {
+
+template <class Routes>
+auto Holder(Routes& routes, std::string_view key) {
+  auto it = routes.upper_bound(key);
+  if (it == routes.begin()) return routes.end();
+  --it;
+  return it->second.Contains(key) ? it : routes.end();
+}
+
+// Of two that overlap.
+bool IsOlder(const Route& route, const Route& than) {
+  if (route.version != than.version) return route.version < than.version;
+  return route.region == than.region && route.conf_version < than.conf_version;
+}
+
+void KeepLeader(const Route& known, Route* route) {
+  const PeerId leader = known.peers[known.target].id;
+  for (std::size_t i = 0; i < route->peers.size(); ++i) {
+    if (route->peers[i].id == leader) route->target = i;
+  }
+}
+
+}  // namespace
+
+std::optional<Route> RouteCache::Find(std::string_view key) const {
+  MutexLock lock(mutex_);
+  const auto it = Holder(by_start_, key);
+  if (it == by_start_.end()) return std::nullopt;
+  return it->second;
+}
+
+std::optional<Route> RouteCache::FindBelow(std::string_view key) const {
+  MutexLock lock(mutex_);
+  auto it = by_start_.lower_bound(key);
+  if (it == by_start_.begin()) return std::nullopt;
+  const Route& route = (--it)->second;
+  if (!route.end_key.empty() && key > route.end_key) return std::nullopt;
+  return route;
+}
+
+bool RouteCache::Put(Route route) {
+  MutexLock lock(mutex_);
+  auto first = by_start_.upper_bound(route.start_key);
+  if (first != by_start_.begin() && std::prev(first)->second.Contains(route.start_key)) --first;
+  auto last = first;
+  for (; last != by_start_.end() && (route.end_key.empty() || last->first < route.end_key);
+       ++last) {
+    if (IsOlder(route, last->second)) return false;
+    if (!route.has_leader && last->second.region == route.region) KeepLeader(last->second, &route);
+  }
+  by_start_.erase(first, last);
+  std::string start = route.start_key;
+  by_start_.insert_or_assign(std::move(start), std::move(route));
+  return true;
+}
+
+void RouteCache::Drop(const Route& asked) {
+  MutexLock lock(mutex_);
+  by_start_.erase(asked.start_key);
+}
+
+void RouteCache::DropIfSame(const Route& asked) {
+  MutexLock lock(mutex_);
+  const auto it = by_start_.find(asked.start_key);
+  if (it == by_start_.end()) return;
+  const Route& now = it->second;
+  const bool is_same = now.region == asked.region && now.version == asked.version &&
+                       now.conf_version == asked.conf_version;
+  if (is_same) by_start_.erase(it);
+}
+
+void RouteCache::Redirect(const Route& asked, std::optional<PeerId> leader) {
+  MutexLock lock(mutex_);
+  const auto it = by_start_.find(asked.start_key);
+  if (it == by_start_.end()) return;
+  Route& route = it->second;
+  for (std::size_t i = 0; leader && i < route.peers.size(); ++i) {
+    if (route.peers[i].id != *leader) continue;
+    route.target = i;
+    route.passed = 0;
+    return;
+  }
+  const PeerId silent = asked.peers[asked.target].id;
+  if (route.peers[route.target].id != silent) return;
+  if (++route.passed == route.peers.size()) {
+    by_start_.erase(it);
+    return;
+  }
+  route.target = (route.target + 1) % route.peers.size();
+}
+
+std::optional<std::string> RouteCache::AddressOf(StoreId store) const {
+  MutexLock lock(mutex_);
+  const auto it = addresses_.find(store);
+  if (it == addresses_.end()) return std::nullopt;
+  return it->second;
+}
+
+void RouteCache::SetAddress(StoreId store, std::string address) {
+  MutexLock lock(mutex_);
+  addresses_[store] = std::move(address);
+}
+
+void RouteCache::ForgetAddress(StoreId store) {
+  MutexLock lock(mutex_);
+  addresses_.erase(store);
+}
+
+}  // namespace rutile::client
