@@ -49,8 +49,8 @@ rutile_test(raft
     leader/progress_tracker_test.cc
     leader/read_rounds_test.cc
     leader/replicator_test.cc
+    log_tail_model_test.cc
     log_tail_test.cc
-    log_tail_twin_test.cc
     quorum_test.cc
     ring_queue_test.cc
     state/backpressure_test.cc
@@ -62,26 +62,26 @@ rutile_test(raft
     testing/etcd_script.cc
     testing/etcd_text.cc
     testing/etcd_world.cc
-    testing/log_twin.cc
-    testing/log_twin_compare.cc
+    testing/log_tail_model.cc
+    testing/log_tail_model_compare.cc
     testing/lone_server.cc
     tests/etcd_interaction_test.cc
     tests/etcd_suites_test.cc
     tests/raft_election_test.cc
+    tests/raft_force_leader_test.cc
+    tests/raft_hibernation_test.cc
     tests/raft_impaired_test.cc
     tests/raft_input_test.cc
+    tests/raft_known_bugs_test.cc
     tests/raft_limits_test.cc
     tests/raft_membership_test.cc
-    tests/raft_museum_test.cc
     tests/raft_paper_test.cc
     tests/raft_priority_test.cc
-    tests/raft_quiet_test.cc
     tests/raft_random_test.cc
     tests/raft_read_test.cc
     tests/raft_replication_test.cc
     tests/raft_script_test.cc
     tests/raft_storage_test.cc
-    tests/raft_takeover_test.cc
     tests/raft_witness_test.cc
     types_test.cc
   DEPS raft raft_testing testing)

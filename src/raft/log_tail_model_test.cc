@@ -5,7 +5,7 @@
 
 #include <cstdlib>
 
-#include "raft/testing/log_twin.h"
+#include "raft/testing/log_tail_model.h"
 
 namespace rutile::raft {
 namespace {

@@ -1,7 +1,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "raft/testing/log_twin.h"
+#include "raft/testing/log_tail_model.h"
 
 namespace rutile::raft::testing {
 

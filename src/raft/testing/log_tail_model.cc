@@ -1,4 +1,4 @@
-#include "raft/testing/log_twin.h"
+#include "raft/testing/log_tail_model.h"
 
 #include <algorithm>
 #include <utility>
